@@ -1,5 +1,7 @@
 # The broker with queenctl and an embedded PostgreSQL, built from source:
 #   docker build -t queen-broker -f Containerfile .
+# It does not start until JWT_ENABLED says whether it requires tokens. To try it without them:
+#   docker run -e JWT_ENABLED=false -p 127.0.0.1:6632:6632 queen-broker
 # The target "worker" is the example worker of compose.yaml.
 ARG BASE=docker.io/library/debian:12-slim
 

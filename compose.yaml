@@ -21,6 +21,8 @@ services:
   broker:
     build: {context: ., dockerfile: Containerfile, target: broker}
     environment:
+      # To require tokens, replace this with JWT_ENABLED: "true" and a JWT_SECRET.
+      JWT_ENABLED: "false"
       PG_HOST: postgres
       PG_DATABASE: queen
       PG_USER: queen

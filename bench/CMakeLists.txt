@@ -64,7 +64,7 @@ add_executable(queen-bench
   ab/replay_plan.cpp
   ab/runner.cpp
   ab/setup.cpp
-  acked.cpp
+  mechanisms/acked.cpp
   chaos/background_traffic.cpp
   chaos/canceller.cpp
   chaos/chaos.cpp
@@ -74,11 +74,11 @@ add_executable(queen-bench
   chaos/replicated_postgres.cpp
   chaos/stepper.cpp
   chaos/testbed.cpp
-  churn.cpp
-  cluster.cpp
+  mechanisms/churn.cpp
+  mechanisms/cluster.cpp
   command_line.cpp
   commands.cpp
-  enqueued.cpp
+  mechanisms/enqueued.cpp
   load/deployment.cpp
   load/measurement.cpp
   load/ratios.cpp
@@ -87,20 +87,20 @@ add_executable(queen-bench
   load/sql_driver.cpp
   load/suite.cpp
   main.cpp
-  meshed.cpp
-  parked.cpp
+  mechanisms/meshed.cpp
+  mechanisms/parked.cpp
   process_figures.cpp
-  producers.cpp
+  mechanisms/producers.cpp
   replay/record_command.cpp
   scale.cpp
   scrape.cpp
-  sparse.cpp
+  mechanisms/sparse.cpp
   subject.cpp
   sweep/command.cpp
   sweep/runner.cpp
-  timed.cpp
-  timer_client.cpp
-  vacuumed.cpp
+  mechanisms/timed.cpp
+  mechanisms/timer_client.cpp
+  mechanisms/vacuumed.cpp
   what_if/charts.cpp
   what_if/command.cpp
   what_if/fewest_slots.cpp
@@ -113,5 +113,5 @@ add_executable(queen-bench
 target_link_libraries(queen-bench PRIVATE queen_warnings queen_ab_report queen_load queen_sweep queen_harness queen::version yaml-cpp Poco::Net)
 add_dependencies(queen-bench queend hotlist sqlscan fairshare ranked limits sticky script mesh meshpg timers)
 queen_optimize_less(queen_ab_report queen_sweep queen-bench)
-queen_unit(queen-bench experiments ab chaos meshed.cpp parked.cpp acked.cpp)
+queen_unit(queen-bench experiments ab chaos mechanisms/meshed.cpp mechanisms/parked.cpp mechanisms/acked.cpp)
 queen_unit(queen-bench what_if what_if)

@@ -291,15 +291,17 @@ encryption:
   decryption_keys: none
 
 auth:
-  # Require a JSON Web Token (JWT) on requests. Also set secret, public_key or jwks_url.
+  # Require a JSON Web Token (JWT) on requests. Also set secret, public_key or jwks_url. auto means
+  # false, but the broker does not start with it if a key is set, or if listen is not a loopback
+  # address and clients need no certificate.
   # Environment: JWT_ENABLED
-  enabled: false
+  enabled: auto
   # Token signature algorithm. With auto, the broker accepts every algorithm for which it has a key.
   # [HS256, HS384, HS512, RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA,
   # auto]
   # Environment: JWT_ALGORITHM
   algorithm: HS256
-  # Shared secret for HS256, HS384 and HS512, or file:PATH.
+  # Shared secret of at least 32 bytes for HS256, HS384 and HS512, or file:PATH.
   # Environment: JWT_SECRET
   secret: none
   # PEM public key for the RS, PS, ES and EdDSA algorithms, or file:PATH.
@@ -318,7 +320,7 @@ auth:
   # Required token issuer. With none, any issuer is accepted.
   # Environment: JWT_ISSUER
   issuer: none
-  # Required token audience. With none, any audience is accepted.
+  # Required token audience. With none, any audience is accepted. jwks_url needs one.
   # Environment: JWT_AUDIENCE
   audience: none
   # Token claim that must contain the audience, such as client_id for Amazon Cognito access tokens.
@@ -327,9 +329,9 @@ auth:
   # Allowed clock difference between this broker and the token issuer. [0s to 1h]
   # Environment: JWT_CLOCK_SKEW (s)
   clock_skew: 30s
-  # Paths that are served without a token. Each must match exactly.
+  # Paths that are served without a token. Each must match exactly. The metrics cannot be listed.
   # Environment: JWT_SKIP_PATHS (separated by commas)
-  skip_paths: [/health, /metrics/prometheus, /metrics, /]
+  skip_paths: [/health]
   # Web origins that may use the API without a token, such as http://queen.example:6632.
   # Environment: QUEEN_ALLOWED_ORIGINS (separated by commas)
   allowed_origins: []
@@ -355,20 +357,24 @@ auth:
   # group's position.
   # Environment: JWT_ROLE_PRODUCE_CONSUME
   role_produce_consume: produce-consume
-  # Token claim that binds a token to the tenant with this UUID.
+  # Name of the role that can read only the metrics.
+  # Environment: JWT_ROLE_METRICS
+  role_metrics: metrics
+  # Token claim that binds a token to the tenant with this UUID. auto means queen_tenant.
   # Environment: JWT_TENANT_CLAIM
-  tenant_claim: queen_tenant
-  # Token claim that limits a token to a list of queue patterns, such as orders.*.
+  tenant_claim: auto
+  # Token claim that limits a token to a list of queue patterns, such as orders.*. auto means
+  # queen_queues.
   # Environment: JWT_QUEUES_CLAIM
-  queues_claim: queen_queues
+  queues_claim: auto
   # Reject tokens without the tenant claim, which otherwise reach every tenant. The value * then
-  # grants all.
+  # grants all. auto means true if tenant_claim is set.
   # Environment: JWT_REQUIRE_TENANT_CLAIM
-  require_tenant_claim: false
+  require_tenant_claim: auto
   # Reject tokens without the queues claim, which otherwise reach every queue. The value * then
-  # grants all.
+  # grants all. auto means true if queues_claim is set.
   # Environment: JWT_REQUIRE_QUEUES_CLAIM
-  require_queues_claim: false
+  require_queues_claim: auto
 
 tenancy:
   # Read the tenant from the x-queen-tenant request header. Requires trusted_proxy.

@@ -12,7 +12,7 @@ install(DIRECTORY ../docs ../config DESTINATION share/doc/queen-broker)
 install(FILES ../README.md ../CHANGELOG.md ../SECURITY.md DESTINATION share/doc/queen-broker)
 # Parts of the manual lie beside the code that they describe. They keep their paths, so its links work.
 foreach(page bench/README.md bench/comparisons.md bench/measurements.md bench/workloads.yaml clients/mechanisms.md
-    core/include/queen/plugin/README.md core/include/queen/plugin/ranked_source.md sql/functions/progress/README.md)
+    core/include/queen/plugin/README.md core/include/queen/plugin/ranked_source.md sql/functions/conditions/README.md)
   cmake_path(GET page PARENT_PATH folder)
   install(FILES ../${page} DESTINATION share/doc/queen-broker/${folder})
 endforeach()

@@ -1,7 +1,7 @@
 # Configuration of queen.service. `queenctl config default` lists every option.
 # Check your changes with `queenctl config check /etc/queen/queen.yaml`.
 
-# Enable authentication before you listen on another address.
+# On any other address, the broker starts only if you also set auth.enabled.
 listen: 127.0.0.1:6632
 
 # The service can write only here. For another directory, add ReadWritePaths= to the unit.

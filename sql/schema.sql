@@ -195,15 +195,6 @@ CREATE TYPE due_jobs AS (
     has_retries boolean                         -- and whether some of their jobs have come back
 );
 
-CREATE TYPE due_work AS (
-    jobs bigint,
-    since timestamp with time zone,
-    hold jsonb,                                 -- the workers' hold on them, as the API shows it
-    busy uuid[],                                -- some partitions with leases,
-    blocked_since timestamp with time zone[],   -- and since when their other jobs have waited for those leases
-    open uuid[]                                 -- some partitions with delivered, unfinished jobs
-);
-
 CREATE TYPE failed_message AS (
     partition_id uuid,
     "offset" bigint,
@@ -773,15 +764,6 @@ CREATE TYPE verdict AS (
     weight integer
 );
 
-CREATE TYPE waiting_work AS (
-    cause text,
-    task text,
-    since timestamp with time zone,
-    jobs bigint,
-    timeout interval,                           -- of the running job that it waits for
-    evidence jsonb
-);
-
 CREATE TYPE watched_queue AS (
     tenant uuid,
     queue text,
@@ -1315,8 +1297,8 @@ CREATE TABLE log_consumers (
     created_at timestamp with time zone NOT NULL DEFAULT now(),  -- Keeps a new partition from being cleaned up
     lease_conflated boolean NOT NULL DEFAULT false,  -- The latest batch delivered only its last message
     expired_to bigint,                          -- Leased: messages up to this offset have expired behind the batch
-    implied int8multirange,                     -- Messages that only the ack of a later one has completed, and that may still commit a transaction
-    implied_lease text,                         -- The lease of those messages
+    implied int8multirange,                     -- Unused; see log_implied
+    implied_lease text,                         -- Unused; see log_implied
     delivered_to bigint,                        -- With runs: a message up to this offset is finished unless a run holds it
     unfinished integer,                         -- With runs: the number of their messages. Null in every other state
     shared boolean,                             -- With runs: they are delivered without ordering
@@ -1412,6 +1394,19 @@ CREATE TABLE log_freed (
     FOREIGN KEY (partition_id) REFERENCES log_partition_keys(id) ON DELETE CASCADE,
     PRIMARY KEY (partition_id)
 );
+
+CREATE TABLE log_implied (
+    partition_id uuid NOT NULL,
+    last_offset bigint NOT NULL,                -- The highest offset that the row has had
+    expires_at timestamp with time zone NOT NULL,
+    consumer_group text NOT NULL,
+    lease text NOT NULL,                        -- The lease that delivered the messages, or empty
+    offsets int8multirange NOT NULL,            -- The messages that have had no ack of their own since
+    FOREIGN KEY (partition_id, consumer_group) REFERENCES log_consumers(partition_id, consumer_group) ON DELETE CASCADE
+);
+ALTER TABLE log_implied REPLICA IDENTITY FULL;
+CREATE INDEX log_implied_cursor ON queen.log_implied USING btree (partition_id, consumer_group, last_offset);
+CREATE INDEX log_implied_expiry ON queen.log_implied USING btree (expires_at);
 
 CREATE TABLE log_leases (
     worker_id text COLLATE "C" NOT NULL,
@@ -1917,6 +1912,7 @@ CREATE TABLE queues (
     tolerated_wait_seconds integer NOT NULL DEFAULT 0,
     loss_expected boolean NOT NULL DEFAULT false,
     alert_after_seconds integer NOT NULL DEFAULT 0,
+    has_ciphertext boolean NOT NULL DEFAULT false,  -- Encryption is or was on, or it is the redrive queue of such a queue, so it may hold encrypted messages
     CHECK (((name)::text <> ''::text)),
     PRIMARY KEY (id),
     UNIQUE (tenant_id, name)

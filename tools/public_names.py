@@ -29,6 +29,8 @@ def defined_in(body: list[ast.stmt]) -> Iterator[str]:
     for node in body:
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             yield node.name
+            if any(ast.unparse(each).endswith(".setter") for each in node.decorator_list):
+                continue  # an assignment does not name the parameter
             for parameter in node.args.args + node.args.kwonlyargs:
                 if parameter.arg not in ("self", "cls"):
                     yield f"{node.name}.{parameter.arg}"

@@ -106,7 +106,8 @@ void Stepper::run_parent(json::Value message) {
                                        "{" + fence(message) +
                                            R"("name":"rows","first":0,"items":[)" + items + "]}");
     if (result && result->root()["created"].integer() == kChildren) {
-        write(fence(message) + R"("op":"wait","name":"rows","timeoutMs":86400000)");
+        write(fence(message) +
+              R"("op":"await","suspend":true,"waits":[{"name":"rows","join":true}])");
     }
 }
 

@@ -184,7 +184,7 @@ cases:
   - {request: 'POST /api/v1/jobs/small/j/messages/n {"value":1}', before: [*jobs, *job], after: [*drop]}
   - {request: 'POST /api/v1/jobs/small/j/start/n {"value":1,"start":{"payload":1}}', before: [*jobs], after: [*drop]}
   - {request: 'POST /api/v1/jobs/small/j/signals/n {"value":1}', before: [*jobs, *job], after: [*drop]}
-  - request: POST /api/v1/steps {"items":[{"partitionId":"${held.partitionId}","leaseId":"${held.leaseId}","offset":0,"op":"wait","name":"n"}]}
+  - request: POST /api/v1/steps {"items":[{"partitionId":"${held.partitionId}","leaseId":"${held.leaseId}","offset":0,"op":"await","suspend":true,"waits":[{"name":"n","signals":["n"]}]}]}
     before: [*jobs, *job, &hold 'held = GET /api/v1/pop/queue/small?wait=true']
     after: [*drop]
     expect: suspended
@@ -467,7 +467,7 @@ cases:
     before: [*jobs, *job]
     after: [*drop]
   - {request: GET /api/v1/resources/queues/main/counts, linear: *queue}
-  - request: &declaration POST /api/v1/declarations {"queue":"small","owner":"shop","options":{"retryLimit":3}}
+  - request: &declaration POST /api/v1/declarations {"queue":"small","owner":"shop","worker":"00000000-0000-4000-8000-000000000001","options":{"retryLimit":3}}
     before: [*jobs]
     after: [*drop, *jobs, *drop]  # creating the queue with configure forgets its declaration
   - {request: DELETE /api/v1/declarations/small/shop, before: [*jobs, *declaration], after: [*drop, *jobs, *drop]}

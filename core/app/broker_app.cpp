@@ -15,42 +15,42 @@
 #include "broker/candidates/experiment_guard.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/claims/consumer_batches.hpp"
-#include "broker/cluster/announce.hpp"
-#include "broker/cluster/meshes.hpp"
-#include "broker/cluster/parking.hpp"
-#include "broker/cluster/readiness.hpp"
-#include "broker/cluster/switches.hpp"
 #include "broker/dead_letters/replay.hpp"
 #include "broker/engine.hpp"
 #include "broker/enqueue/relay.hpp"
 #include "broker/fetch/fetcher.hpp"
 #include "broker/groups/cursor_changes.hpp"
-#include "broker/jobs/checks.hpp"
 #include "broker/kv/kv.hpp"
-#include "broker/maintenance/retention.hpp"
+#include "broker/long_polling/announce.hpp"
+#include "broker/long_polling/parking.hpp"
 #include "broker/maintenance/scheduler.hpp"
+#include "broker/meshes.hpp"
 #include "broker/messages/dead_letters.hpp"
 #include "broker/messages/message_browser.hpp"
 #include "broker/peers/missed_hints.hpp"
 #include "broker/peers/peer_hints.hpp"
 #include "broker/peers/peer_writes.hpp"
+#include "broker/peers/readiness.hpp"
+#include "broker/peers/switches.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/dedup_cache.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/push/group_commit.hpp"
 #include "broker/push/pending_limits.hpp"
 #include "broker/queues/queue_lookup.hpp"
+#include "broker/retention/retention.hpp"
 #include "broker/segments.hpp"
 #include "broker/spool/spool.hpp"
-#include "broker/stats/cluster_metrics.hpp"
-#include "broker/stats/event_reporter.hpp"
-#include "broker/stats/statistics.hpp"
+#include "broker/statistics/cluster_metrics.hpp"
+#include "broker/statistics/event_reporter.hpp"
+#include "broker/statistics/statistics.hpp"
 #include "broker/timers/active_driver.hpp"
 #include "broker/timers/firing_metrics.hpp"
 #include "broker/timers/timers.hpp"
 #include "broker/transactions/transaction.hpp"
 #include "broker/work_probe.hpp"
 #include "broker/workers/reports.hpp"
+#include "broker/workflows/checks.hpp"
 #include "http/routing/router.hpp"
 #include "http/server/front.hpp"
 #include "metrics/activity.hpp"
@@ -242,9 +242,9 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     }
     // Nothing runs any more. Timers refer to the parking, requests to everything.
     parts.spool_thread.reset();
+    parts.key_reader.reset(); // a request may be waiting for its download
     parts.front.reset();
     parts.ticker.reset();
-    parts.key_reader.reset();
     parts.routes.reset();
     if (parts.disk_keeper) {
         parts.disk_keeper->stop();

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/json/json.hpp"
-#include "broker/cluster/meshes.hpp"
+#include "broker/meshes.hpp"
 #include "broker/peers/peer_hints.hpp"
 #include "pluginhost/plugin_host.hpp"
 

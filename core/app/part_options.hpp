@@ -1,5 +1,5 @@
 #pragma once
-#include "broker/cluster/parking.hpp"
+#include "broker/long_polling/parking.hpp"
 #include "http/server/front.hpp"
 #include "pluginhost/plugin_host.hpp"
 #include "settings/settings.hpp"

@@ -2,7 +2,7 @@
 #include "base/burst_workers.hpp"
 #include "base/workers.hpp"
 #include "broker/candidates/reseed.hpp"
-#include "broker/cluster/parking.hpp"
+#include "broker/long_polling/parking.hpp"
 #include "broker/peers/peer_hints.hpp"
 #include "pluginhost/plugin_host.hpp"
 #include "pluginhost/tick_driver.hpp"

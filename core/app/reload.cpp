@@ -4,8 +4,8 @@
 #include "auth/tls_context.hpp"
 #include "base/json/json.hpp"
 #include "broker/candidates/sources.hpp"
-#include "broker/cluster/meshes.hpp"
-#include "broker/cluster/parking.hpp"
+#include "broker/long_polling/parking.hpp"
+#include "broker/meshes.hpp"
 #include "broker/peers/missed_hints.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/timers/active_driver.hpp"
@@ -178,7 +178,9 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     }
     timer_driver->await_stopped(kDriverStopTimeout);
     // Turning TLS on or off changes every client's URL, so it needs a restart.
-    const bool renews_tls = settings.tls.enabled() && loaded->settings.tls.enabled();
+    // So does removing client_ca, which would open the broker before new auth options apply.
+    const bool drops_ca = !settings.tls.client_ca.empty() && loaded->settings.tls.client_ca.empty();
+    const bool renews_tls = settings.tls.enabled() && loaded->settings.tls.enabled() && !drops_ca;
     if (renews_tls) {
         front->use_tls(new_tls->context);
         reload_logger().information(new_tls->summary);

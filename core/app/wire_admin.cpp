@@ -23,11 +23,10 @@ void BrokerApp::Parts::make_admin() {
         std::make_unique<broker::DeadLetterBrowser>(*database, browsing, clock, cipher.get());
     replayer = std::make_unique<broker::Replayer>(*database, *announcer, *encryption,
                                                   static_cast<int>(settings.zstd_level));
-    messages = std::make_unique<broker::MessageBrowser>(*database, *segments, browsing, clock,
-                                                        cipher.get());
+    messages = std::make_unique<broker::MessageBrowser>(*database, browsing, clock, cipher.get());
     queue_lookup = std::make_unique<broker::QueueLookup>(*database);
     fetcher = std::make_unique<broker::Fetcher>(
-        *database, *segments, *parking, *executor, *ticker, clock,
+        *database, *parking, *executor, *ticker, clock,
         broker::Fetcher::Options{.max_bytes = settings.limits.answer_bytes,
                                  .max_parked = static_cast<std::size_t>(settings.limits.parked),
                                  .wait = wait,

@@ -87,8 +87,7 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
     database = std::make_unique<store::PooledDatabase>(*executor, clock,
                                                        settings.database.statement_timeout);
     segments = std::make_unique<broker::Segments>(*database, *executor, clock,
-                                                  settings.database.statement_timeout,
-                                                  static_cast<int>(settings.zstd_level));
+                                                  settings.database.statement_timeout);
     segment_cache = std::make_unique<broker::SegmentCache>(
         clock, static_cast<std::size_t>(settings.segment_cache_bytes));
     Poco::Logger::get("queend").information("database " + store::describe_conninfo(*complete) +

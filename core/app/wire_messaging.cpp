@@ -6,11 +6,11 @@
 #include "broker/ack/ack_registry.hpp"
 #include "broker/ack/cursor_acks.hpp"
 #include "broker/claims/consumer_batches.hpp"
-#include "broker/cluster/switches.hpp"
 #include "broker/dead_letters/exhausted.hpp"
 #include "broker/enqueue/relay.hpp"
 #include "broker/groups/cursor_changes.hpp"
 #include "broker/kv/kv.hpp"
+#include "broker/peers/switches.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/append.hpp"
 #include "broker/push/dedup_cache.hpp"
@@ -108,25 +108,28 @@ void BrokerApp::Parts::make_pop_and_ack() {
         *database, *segment_cache, *executor, clock, max_batches(session_count(settings)),
         std::bind_front(broker::announce_completion, std::ref(*announcer)));
     pop = std::make_unique<broker::Pop>(
-        broker::Pop::Services{*database, *consumer_batches, *segments, *sources, *announcer,
-                              *parking, *executor, *ticker, clock},
-        broker::Pop::Options{.wait = wait,
-                             .pending_gate = settings.pop.pending_gate,
-                             .parked = static_cast<std::size_t>(settings.limits.parked),
-                             .paused = [this] { return switches->pops_paused(); },
-                             .activity = activity,
-                             .max_bytes = settings.limits.answer_bytes,
-                             .starvation_limit = settings.pop.starvation_limit,
-                             .withhold_limit = settings.pop.withhold_limit,
-                             .warn = warn,
-                             .responses = &responses,
-                             .registry = ack_registry.get(),
-                             .cipher = cipher.get(),
-                             .remove_exhausted =
-                                 [this](const broker::Exhausted& messages) {
-                                     return broker::remove_exhausted(
-                                         *database, *acks, *transactions, cipher.get(), messages);
-                                 }});
+        broker::Pop::Services{*database, *consumer_batches, *sources, *announcer, *parking,
+                              *executor, *ticker, clock},
+        broker::Pop::Options{
+            .wait = wait,
+            .pending_gate = settings.pop.pending_gate,
+            .parked = static_cast<std::size_t>(settings.limits.parked),
+            .paused = [this] { return switches->pops_paused(); },
+            .activity = activity,
+            .max_bytes = settings.limits.answer_bytes,
+            .starvation_limit = settings.pop.starvation_limit,
+            .withhold_limit = settings.pop.withhold_limit,
+            .warn = warn,
+            .responses = &responses,
+            .registry = ack_registry.get(),
+            .cipher = cipher.get(),
+            .remove_exhausted =
+                [this](const broker::Exhausted& messages) {
+                    return broker::remove_exhausted(*database, *acks, *transactions, cipher.get(),
+                                                    messages);
+                },
+            .acknowledge =
+                [this](const broker::AckRequest& request) { return acks->ack(request); }});
     acks = std::make_unique<broker::Acks>(
         broker::Acks::Dependencies{*database, *consumer_batches, *segments, *announcer, *executor,
                                    clock, *activity, ack_registry.get()},

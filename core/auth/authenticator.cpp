@@ -24,6 +24,7 @@ Rules rules_of(const settings::AuthSettings& settings) {
             .tenant_claim = settings.tenant_claim,
             .queues_claim = settings.queues_claim,
             .produce_consume = settings.role_produce_consume,
+            .metrics = settings.role_metrics,
             .requires_tenant = settings.require_tenant_claim,
             .requires_queues = settings.require_queues_claim};
 }
@@ -37,6 +38,9 @@ std::string_view trimmed(std::string_view text) {
 }
 
 Result<std::vector<Key>> configured_keys(const settings::AuthSettings& settings) {
+    if (!settings.jwks_url.empty() && !is_valid_url(settings.jwks_url)) {
+        return fail(Errc::invalid_argument, "auth.jwks_url: is not a valid URL");
+    }
     std::vector<Key> keys;
     if (!settings.secret.empty()) {
         keys.push_back(Key::secret(settings.secret));
@@ -61,9 +65,6 @@ Result<std::vector<Key>> configured_keys(const settings::AuthSettings& settings)
 } // namespace
 
 Result<void> check_keys(const settings::AuthSettings& settings) {
-    if (!settings.jwks_url.empty() && !is_valid_url(settings.jwks_url)) {
-        return fail(Errc::invalid_argument, "auth.jwks_url: is not a valid URL");
-    }
     return configured_keys(settings).map([](const auto&) {});
 }
 

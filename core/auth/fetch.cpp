@@ -57,6 +57,7 @@ Result<std::string> get(const std::string& url, std::chrono::milliseconds timeou
     Poco::Net::HTTPRequest request(Poco::Net::HTTPRequest::HTTP_GET, path.empty() ? "/" : path,
                                    Poco::Net::HTTPMessage::HTTP_1_1);
     request.set("Accept", "application/json");
+    request.set("User-Agent", "queend"); // some firewalls reject a request without one
     session->sendRequest(request);
     Poco::Net::HTTPResponse response;
     std::istream& body = session->receiveResponse(response);

@@ -12,13 +12,15 @@ enum class Role : std::uint8_t {
     write_only = 2,
     read_write = 4,
     admin = 8,
-    produce_consume = 16
+    produce_consume = 16,
+    metrics = 32
 };
 
 /// The access level that a route requires.
 enum class Level : std::uint8_t {
     open,       ///< no token is required
     page,       ///< open if the path is in auth.skip_paths, otherwise the same as read_only
+    metrics,    ///< reads the metrics, which hold names but no payloads
     read_only,  ///< reads state without changing it
     write_only, ///< pushes messages
     follow,     ///< reads what both readers and workers need, such as the state of a job
@@ -38,14 +40,16 @@ public:
     constexpr bool none() const { return bits_ == 0; }
 
     /// Whether these roles grant `level`. admin includes read-write, which includes all others.
-    /// produce-consume includes write-only. read-only includes none and is part of neither.
+    /// produce-consume includes write-only. read-only includes only metrics.
     constexpr bool may(Level level) const {
         switch (level) {
         case Level::open:
             return true;
+        case Level::metrics:
+            return has(Role::metrics) || reads();
         case Level::page:
         case Level::read_only:
-            return has(Role::read_only) || has(Role::read_write) || has(Role::admin);
+            return reads();
         case Level::write_only:
             return has(Role::write_only) || works();
         case Level::follow:
@@ -62,6 +66,9 @@ public:
     friend constexpr bool operator==(Roles, Roles) = default;
 
 private:
+    constexpr bool reads() const {
+        return has(Role::read_only) || has(Role::read_write) || has(Role::admin);
+    }
     constexpr bool works() const {
         return has(Role::produce_consume) || has(Role::read_write) || has(Role::admin);
     }

@@ -27,14 +27,15 @@ void PublishedKeys::missed() {
     if (pending_ != 0 && when < planned_) {
         ticker_.cancel(pending_);
         plan(when);
+        last_ = when;
     }
 }
 
+void PublishedKeys::after_reload(std::function<void()> done) {
+    ticker_.at(clock_.now(), std::move(done)); // its one thread first finishes a download
+}
+
 Result<void> PublishedKeys::read() {
-    {
-        const std::lock_guard lock(mutex_);
-        last_ = clock_.now();
-    }
     auto text = fetch_();
     if (!text) {
         return fail(std::move(text).error());

@@ -11,9 +11,9 @@ namespace queen::auth {
 
 /// Caches the keys of a JWKS URL. They are downloaded at startup and then every `refresh`. A token
 /// with an unknown key id brings the next download forward, but to no less than `floor` after the
-/// previous one. A failed refresh keeps the current keys.
+/// previous one that a token caused. A failed refresh keeps the current keys.
 ///
-/// Downloads block, so refreshes run on a dedicated ticker and no request waits for them.
+/// Downloads block, so refreshes run on a dedicated ticker.
 /// Invariant: exactly one refresh is scheduled or running.
 /// Locks: `mutex_` -> the ticker.
 class PublishedKeys final : public KeySource, public std::enable_shared_from_this<PublishedKeys> {
@@ -34,10 +34,12 @@ public:
 
     std::shared_ptr<const std::vector<NamedKey>> keys() const override;
     void missed() override;
+    void after_reload(std::function<void()> done) override;
 
 private:
     PublishedKeys(Fetch fetch, Ticker& ticker, const Clock& clock, Options options)
-        : fetch_(std::move(fetch)), ticker_(ticker), clock_(clock), options_(std::move(options)) {}
+        : fetch_(std::move(fetch)), ticker_(ticker), clock_(clock), options_(std::move(options)),
+          last_(clock.now() - options_.floor) {}
 
     Result<void> read();
     void look();
@@ -50,7 +52,7 @@ private:
 
     mutable std::mutex mutex_;
     std::shared_ptr<const std::vector<NamedKey>> keys_;
-    SteadyTime last_{};    ///< when the last download started
+    SteadyTime last_;      ///< when the last download that a token caused was due
     SteadyTime planned_{}; ///< when the scheduled download will start
     Ticker::Id pending_ = 0;
 };

@@ -1,5 +1,6 @@
 #include "auth/verifier.hpp"
 
+#include "base/await.hpp"
 #include "base/json/json.hpp"
 #include "base/text/base64.hpp"
 #include "base/text/text.hpp"
@@ -79,6 +80,8 @@ void add_role(Roles& roles, std::string_view text, const Rules& rules) {
         roles.add(Role::write_only);
     } else if (text == rules.produce_consume) {
         roles.add(Role::produce_consume);
+    } else if (text == rules.metrics) {
+        roles.add(Role::metrics);
     }
 }
 
@@ -263,6 +266,11 @@ tl::expected<Identity, Refusal> Verifier::verify(std::string_view token) const {
         return refuse(Refusal::wrong_audience);
     }
     return identity_of(claims, rules_);
+}
+
+Task<> Verifier::await_keys(Workers& workers) const {
+    QUEEN_RUN(suspend([this](const Resume<void>& resume) { published_->after_reload(resume); }));
+    QUEEN_RUN(switch_to(workers));
 }
 
 tl::expected<Verifier::Header, Refusal> Verifier::read_header(std::string_view part) const {

@@ -7,6 +7,8 @@
 #include "auth/identity.hpp"
 #include "auth/keys.hpp"
 #include "base/clock.hpp"
+#include "base/task.hpp"
+#include "base/workers.hpp"
 
 #include <functional>
 #include <memory>
@@ -29,7 +31,7 @@ struct Rules {
     std::string admin{"admin"}, read_write{"read-write"}, read_only{"read-only"},
         write_only{"write-only"};
     std::string tenant_claim{"queen_tenant"}, queues_claim{"queen_queues"};
-    std::string produce_consume{"produce-consume"};
+    std::string produce_consume{"produce-consume"}, metrics{"metrics"};
     /// A token without the claim is invalid, and the value "*" lifts the restriction.
     bool requires_tenant = false, requires_queues = false;
 };
@@ -42,6 +44,9 @@ public:
     virtual std::shared_ptr<const std::vector<NamedKey>> keys() const = 0;
     /// Reports that a token named an unknown key, so that the source can reload soon. @thread any
     virtual void missed() = 0;
+    /// Calls `done` after the reload that is running or due, or at once if there is none. `done`
+    /// runs on the source's thread, so it must only hand work on. @thread any
+    virtual void after_reload(std::function<void()> done) = 0;
 };
 
 /// The reason for rejecting a token. text_of() returns the API's message, which reveals no secret.
@@ -72,6 +77,9 @@ public:
              WallClock clock = SystemClock::wall);
 
     tl::expected<Identity, Refusal> verify(std::string_view token) const;
+    /// Waits for the download that Refusal::unknown_key has caused, and continues on a worker. The
+    /// token may be valid afterwards. It does not wait for a download that the rate limit delays.
+    Task<> await_keys(Workers& workers) const;
 
 private:
     struct Header {

@@ -22,13 +22,13 @@ queen_library(broker
     claims/claims.cpp
     claims/consumer_batches.cpp
     claims/pop_size.cpp
-    cluster/announce.cpp
-    cluster/gathering.cpp
-    cluster/hold_trial.cpp
-    cluster/meshes.cpp
-    cluster/parking.cpp
-    cluster/readiness.cpp
-    cluster/switches.cpp
+    long_polling/announce.cpp
+    long_polling/gathering.cpp
+    long_polling/hold_trial.cpp
+    meshes.cpp
+    long_polling/parking.cpp
+    peers/readiness.cpp
+    peers/switches.cpp
     dead_letters/exhausted.cpp
     enqueue/relay.cpp
     enqueue/staging.cpp
@@ -44,11 +44,13 @@ queen_library(broker
     peers/peer_hints.cpp
     peers/peer_writes.cpp
     pop/consumers.cpp
+    pop/decryption.cpp
     pop/delivery.cpp
     pop/discovery_poll.cpp
     pop/fill_wait.cpp
     pop/first_deliveries.cpp
     pop/gathering_poll.cpp
+    pop/held_back.cpp
     pop/held_messages.cpp
     pop/keyed_queues.cpp
     pop/long_poll.cpp
@@ -102,19 +104,19 @@ queen_library(broker
     groups/groups.cpp
     jobs/all_jobs.cpp
     jobs/backlog.cpp
-    jobs/checks.cpp
-    jobs/children.cpp
+    workflows/checks.cpp
+    workflows/children.cpp
     jobs/find_jobs.cpp
     jobs/many_jobs.cpp
     jobs/payload_reader.cpp
     jobs/payload_scan.cpp
     jobs/notices.cpp
     jobs/output.cpp
-    jobs/entities.cpp
-    jobs/repair.cpp
-    jobs/steps.cpp
+    workflows/entities.cpp
+    workflows/repair.cpp
+    workflows/steps.cpp
     maintenance/lease_purge.cpp
-    maintenance/retention.cpp
+    retention/retention.cpp
     maintenance/scheduler.cpp
     messages/dead_letters.cpp
     messages/deliveries.cpp
@@ -125,17 +127,17 @@ queen_library(broker
     messages/page_cursor.cpp
     messages/stored_message.cpp
     queues/consumer_search.cpp
-    queues/limits.cpp
+    limits/limits.cpp
     queues/moves.cpp
     queues/operations.cpp
     queues/queue_records.cpp
     queues/queues.cpp
     queues/redrive_origin.cpp
     queues/search.cpp
-    stats/cluster_counts.cpp
-    stats/cluster_metrics.cpp
-    stats/event_reporter.cpp
-    stats/statistics.cpp
+    statistics/cluster_counts.cpp
+    statistics/cluster_metrics.cpp
+    statistics/event_reporter.cpp
+    statistics/statistics.cpp
     tenants/tenants.cpp
     timers/owners.cpp
     traces/traces.cpp
@@ -143,5 +145,5 @@ queen_library(broker
     workers/reports.cpp
   DEPENDS queen::store queen::spool queen::model queen::metrics queen::plugin_api
   PRIVATE_DEPENDS queen::settings)
-queen_unit(queen_broker consume ack candidates claims cluster/parking.cpp pop segment_cache.cpp segments.cpp)
+queen_unit(queen_broker consume ack candidates claims long_polling/parking.cpp pop segment_cache.cpp segments.cpp)
 queen_unit(queen_broker produce enqueue produce push spool streams timers transactions)

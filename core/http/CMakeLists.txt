@@ -70,9 +70,9 @@ queen_library(http
     admin/selection_reader.cpp
     admin/output_handler.cpp
     admin/output_reader.cpp
-    admin/steps_handler.cpp
-    admin/steps_reader.cpp
-    admin/steps_writer.cpp
+    workflows/steps_handler.cpp
+    workflows/steps_reader.cpp
+    workflows/steps_writer.cpp
     admin/workers_handler.cpp
     analytics/analytics_handler.cpp
     system/console_handler.cpp

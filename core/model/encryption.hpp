@@ -55,7 +55,7 @@ private:
 /// @param encrypted the flag of the frame, or of the database column
 /// @param cipher null if no key is configured
 /// @param scratch holds the decrypted payload; each call reuses it
-/// @errors undecryptable. A caller may pass the envelope on only if it flags it as such.
+/// @errors undecryptable. Only a browser may show the envelope, and must flag it as such.
 [[nodiscard]] Result<std::string_view> decrypt(std::string_view stored, bool encrypted,
                                                const Cipher* cipher, std::string& scratch);
 

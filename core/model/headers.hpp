@@ -3,11 +3,10 @@
 //
 // The headers follow the payload as JSON white space, two bits in each character. The result is
 // still the payload's JSON text, so segments, timers, dead letters, the spool and encryption carry
-// headers without knowing it, and a broker of an earlier release delivers the payload unharmed.
-// Such a broker would take a new frame field for damage, and skip the segment under autoAck.
+// headers without knowing it.
 //
 // The options are the first member of that object, and a line break follows them:
-// {"queen.job":{"taskName":"t"}\n,"own":1}. An earlier release delivers them as a header.
+// {"queen.job":{"taskName":"t"}\n,"own":1}.
 #pragma once
 #include <string>
 #include <string_view>

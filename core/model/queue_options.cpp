@@ -28,9 +28,9 @@ constexpr auto kOptions = std::to_array<QueueOption>({
      .unused = "only a candidate source that ranks by it reads it"},
     {.name = "leaseTime", .unit = "s", .fallback = 300, .min = 1},
     {.name = "retryLimit", .fallback = 3},
-    {.name = "retryDelay", .unit = "ms", .fallback = 1000, .only_if_set = true},
+    {.name = "retryDelay", .unit = "ms"},
     {.name = "maxSize", .alias = "maxQueueSize", .unused = kOnlyStored},
-    {.name = "ttl", .unit = "s", .fallback = 3600, .only_if_set = true},
+    {.name = "ttl", .unit = "s"},
     {.name = "deadLetterQueue", .type = boolean, .fallback = 1,
      .overridden = [](json::Value options) -> std::string_view {
          return !is_on(options["deadLetterQueue"]) && is_on(options["dlqAfterMaxRetries"])
@@ -57,7 +57,7 @@ constexpr auto kOptions = std::to_array<QueueOption>({
                         !is_on(options["completedRetentionSeconds"])
                     ? "retentionSeconds and completedRetentionSeconds are 0" : "";
      }},
-    {.name = "encryptionEnabled", .type = boolean, .needs_key = true},
+    {.name = "encryptionEnabled", .type = boolean, .kept_by_replace = true, .needs_key = true},
     {.name = "maxWaitTimeSeconds", .unit = "s"},
     {.name = "minPopWaitTime", .unit = "ms", .max = 60'000, .clamps = true},
     {.name = "dedupWindowSeconds", .unit = "s", .fallback = 3600, .clamps = true},

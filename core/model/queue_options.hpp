@@ -26,8 +26,7 @@ struct QueueOption {
     std::span<const std::string_view> choices{};
     bool fractional = false;      ///< widens an integer to every number in its range, such as 1.5
     bool clamps = false;          ///< an integer out of range becomes the nearest bound
-    bool only_if_set = false;     ///< the default is reported, but has no effect
-    bool kept_by_replace = false; ///< `replace` resets it only if it is given as null
+    bool kept_by_replace = false; ///< `replace` keeps it if it is omitted
     bool needs_key = false;       ///< true is rejected if the broker has no encryption key
     std::string_view alias{};     ///< a second name in responses; requests do not accept it
     std::string_view unused{};    ///< why no value has an effect

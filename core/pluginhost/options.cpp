@@ -2,6 +2,7 @@
 
 #include "base/text/text_input.hpp"
 #include "settings/environment.hpp"
+#include "settings/secrets.hpp"
 #include "settings/values.hpp"
 #include "settings/yaml.hpp"
 
@@ -161,6 +162,19 @@ usable(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& ta
     return first;
 }
 
+Result<std::string> read_option_file(const std::filesystem::path& path) {
+    constexpr std::size_t kMaxBytes = 1 << 20;
+    std::error_code ignored;
+    // A pipe would block, and has no content at the next reload.
+    auto content = std::filesystem::is_other(path, ignored)
+                       ? fail(Errc::invalid_argument, "is not a regular file")
+                       : read_input(path, kMaxBytes).and_then(decode_text);
+    if (!content) {
+        return fail(Errc::invalid_argument, path.string() + " " + content.error().message);
+    }
+    return content;
+}
+
 } // namespace
 
 std::string problem(const settings::Place& place, std::string_view plugin, std::string_view option,
@@ -311,24 +325,22 @@ check_options(const settings::PluginSettings& plugin, const std::vector<OptionSp
 tl::expected<OptionValues, settings::Problems>
 with_file_contents(std::string_view plugin, const std::vector<OptionSpec>& table,
                    OptionValues values) {
-    namespace fs = std::filesystem;
-    constexpr std::size_t kMaxFileBytes = 1 << 20;
     for (const OptionSpec& option : table) {
         OptionValue& value = values.at(option.name);
-        if (!option.is_file() || value.text.empty()) {
-            continue;
+        const auto folder = std::filesystem::path(value.place.file).parent_path();
+        Result<std::string> text = value.text;
+        if (option.is_file() && !value.text.empty()) {
+            text = read_option_file(folder / value.text).map([&](const std::string& content) {
+                return value.text + '\0' + content;
+            });
+        } else if (option.name == "secret" && value.text.starts_with("file:")) {
+            text = settings::read_secret_file(value.text, folder);
         }
-        const fs::path path = fs::path(value.place.file).parent_path() / value.text;
-        std::error_code ignored;
-        // A pipe would block, and has no content at the next reload.
-        const auto content = fs::is_other(path, ignored)
-                                 ? fail(Errc::invalid_argument, "is not a regular file")
-                                 : read_input(path, kMaxFileBytes).and_then(decode_text);
-        if (!content) {
-            return tl::unexpected(settings::Problems{problem(
-                value.place, plugin, option.name, path.string() + " " + content.error().message)});
+        if (!text) {
+            return tl::unexpected(settings::Problems{
+                problem(value.place, plugin, option.name, text.error().message)});
         }
-        value.text.append(1, '\0').append(*content);
+        value.text = std::move(*text);
     }
     return values;
 }

@@ -8,6 +8,7 @@ queen_library(settings
   SOURCES
     address.cpp
     analytics_options.cpp
+    authentication.cpp
     cache_options.cpp
     changes.cpp
     connection.cpp

@@ -291,6 +291,9 @@ std::optional<EnvironmentConnection> environment_connection(const Environment& e
         if (const auto checked = check_certificates(certificates); !checked) {
             problems.push_back("environment PG_SSL_ROOT_CERT: database.url: " +
                                checked.error().message);
+        } else if (value_of(env, "PG_USE_SSL").empty()) {
+            problems.emplace_back("environment PG_SSL_ROOT_CERT: database.url: needs PG_USE_SSL; "
+                                  "set PG_USE_SSL=true, or unset PG_SSL_ROOT_CERT");
         }
     }
     if (!flag(env, "PG_USE_SSL", false, problems)) {

@@ -32,11 +32,12 @@ constexpr std::array kOfPlugins{
 
 /// Name prefixes of unsupported variables. A plugin declares its own variables in its option table,
 /// so they are not listed here.
-constexpr std::array<std::string_view, 15> kUnsupported{
-    "QUEEN_ADMISSION_", "QUEEN_SEG_",       "QUEEN_VEGAS_",        "QUEEN_V2_BUNDLE_",
-    "QUEEN_V2_FUSION_", "QUEEN_POP_FUSION", "QUEEN_POP_AUTOPILOT", "QUEEN_ACK_FUSION",
-    "FILE_BUFFER_",     "QUEEN_TIMERS_",    "QUEEN_SYNC_",         "JWT_",
-    "QUEEN_KV_",        "RUST_LOG",         "QUEEN_LOG_RATES_MS",
+constexpr std::array<std::string_view, 19> kUnsupported{
+    "QUEEN_ADMISSION_", "QUEEN_SEG_",        "QUEEN_VEGAS_",        "QUEEN_V2_BUNDLE_",
+    "QUEEN_V2_FUSION_", "QUEEN_POP_FUSION",  "QUEEN_POP_AUTOPILOT", "QUEEN_ACK_FUSION",
+    "FILE_BUFFER_",     "QUEEN_TIMERS_",     "QUEEN_SYNC_",         "JWT_",
+    "QUEEN_KV_",        "RUST_LOG",          "QUEEN_LOG_RATES_MS",  "QUEEN_AUTH_",
+    "QUEEN_JWT_",       "QUEEN_ENCRYPTION_", "QUEEN_TLS_",
 };
 
 /// Whether a row of the option table reads this variable.

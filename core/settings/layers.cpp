@@ -254,11 +254,6 @@ void Layers::read_secret(const Option& option, const Place& place, const std::st
             return;
         }
         value.text = std::move(*content);
-    } else if (text.starts_with("${") && text.ends_with('}')) {
-        warnings().push_back(to_string(place) + ": " + std::string(option.name) +
-                             ": ${...} is not expanded, so this text itself is the secret; use " +
-                             "file:PATH" + (option.env[0].empty() ? "" : " or the variable ") +
-                             std::string(option.env[0]));
     }
     put(option.name, std::move(value), place);
     held(option.name).reference = reference ? text : std::string();
@@ -482,17 +477,15 @@ void Layers::read_database_variables(const Environment& env) {
         return;
     }
     const Held& written = held(kDatabaseUrl);
-    if (!written.built_in && written.value.text == "embedded") {
+    const bool embedded = written.value.text == "embedded";
+    if (!written.built_in) {
         complain(written.place, kDatabaseUrl,
-                 "is embedded, but environment " + connection->variable +
-                     " selects an external database; remove one of the two settings");
+                 std::string(embedded ? "is embedded" : "is set") + ", but environment " +
+                     connection->variable + " selects " + (embedded ? "an external" : "another") +
+                     " database; remove one of the two settings");
         return;
     }
     const Place place{"environment " + connection->variable, 0, 0};
-    if (!written.built_in) {
-        warnings_.push_back(to_string(place) + ": database.url: overrides the value at " +
-                            to_string(written.place));
-    }
     Value value;
     value.text = connection->keywords;
     if (const auto checked = check_connection(value.text); !checked) {

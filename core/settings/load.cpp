@@ -1,6 +1,7 @@
 #include "base/text/text_input.hpp"
 #include "model/names.hpp"
 #include "settings/address.hpp"
+#include "settings/authentication.hpp"
 #include "settings/connection.hpp"
 #include "settings/environment.hpp"
 #include "settings/layers.hpp"
@@ -22,7 +23,6 @@ namespace queen::settings {
 namespace {
 
 constexpr std::uintmax_t kLargestFile = 4u << 20;
-constexpr std::string_view kAuto = "auto";
 
 std::string variable(const Environment& env, const char* name) {
     const auto found = env.find(name);
@@ -227,13 +227,15 @@ std::vector<Effective> effective_of(const Layers& layers) {
     return out;
 }
 
-tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env) {
+/// @param in_file auth.enabled before the environment was read
+tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env, const Held& in_file) {
     check_order(layers, "limits.uri", "limits.head");
     check_order(layers, "limits.body", "limits.bodies_in_flight");
     check_order(layers, "pop.backoff_initial", "pop.backoff_max");
     check_order(layers, "pop.default_timeout", "limits.max_wait");
     resolve_plugins(layers);
     check_security(layers);
+    resolve_authentication(layers, in_file);
     resolve_data(layers, env);
     resolve_spool(layers, env);
     resolve_server_id(layers, env);
@@ -244,15 +246,6 @@ tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env) {
     }
     Loaded loaded;
     loaded.effective = effective_of(layers);
-    const Held& listen = layers.held("listen");
-    const Address address{listen.value.text, static_cast<std::uint16_t>(listen.value.number)};
-    if (!address.loopback() && !layers.held("auth.enabled").value.flag &&
-        layers.held("tls.client_ca").value.text == kNone) {
-        layers.warnings().push_back(
-            to_string(listen.place) + ": listen: " + format_address(address) +
-            " is reachable from other machines and authentication is disabled; set auth.enabled to "
-            "true, or put the broker behind a proxy or firewall");
-    }
     loaded.settings.default_source_place = layers.held("candidates.default").place;
     loaded.settings.keyed_source_place = layers.held("candidates.keyed").place;
     for (const Option& option : options()) {
@@ -267,6 +260,7 @@ tl::expected<Loaded, Problems> load_layers(const std::optional<std::string>& nam
                                            const std::map<std::string, std::string>& overrides) {
     Layers layers;
     const bool blank_file = name && !layers.add_file(*name, yaml, folder_of(*name));
+    const Held in_file = layers.held("auth.enabled");
     Environment rest = without_service_links(env, layers.warnings());
     // A database given on the command line disables all PG_* variables.
     if (overrides.contains("database.url") || overrides.contains("database")) {
@@ -274,7 +268,7 @@ tl::expected<Loaded, Problems> load_layers(const std::optional<std::string>& nam
     }
     layers.add_environment(rest);
     layers.add_overrides(overrides);
-    auto loaded = finish(layers, env);
+    auto loaded = finish(layers, env, in_file);
     if (loaded) {
         loaded->blank_file = blank_file;
     }

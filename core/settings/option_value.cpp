@@ -191,7 +191,7 @@ std::string allowed(const Option& option) {
     case Type::size:
         return format_size(option.min) + " to " + format_size(option.max);
     case Type::boolean:
-        return "true or false";
+        return option.fallback == kAuto ? "true, false or auto" : "true or false";
     case Type::choice: {
         std::string out;
         for (const std::string& choice : split_choices(option.choices)) {
@@ -245,6 +245,11 @@ std::string_view env_unit(const Option& option) {
 }
 
 Result<Value> read_value(const Option& option, std::string_view text) {
+    if (option.type == Type::boolean && option.fallback == kAuto && text == kAuto) {
+        Value value;
+        value.text = kAuto;
+        return value;
+    }
     return explain(option, check(option, text));
 }
 

@@ -68,7 +68,11 @@ void write_type(json::Writer& out, const Option& option) {
         out.key("minimum").integer(option.min).key("maximum").integer(option.max);
         break;
     case Type::boolean:
-        out.key("type").string("boolean");
+        if (option.fallback == kAuto) {
+            out.key("enum").raw(R"([true,false,"auto"])");
+        } else {
+            out.key("type").string("boolean");
+        }
         break;
     case Type::duration:
         write_text_type(out, "^[0-9]+(ns|us|ms|s|m|h|d)$");
@@ -129,7 +133,7 @@ void write_default(json::Writer& out, const Option& option) {
     case Type::boolean:
     case Type::routes:
     case Type::keys:
-        out.raw(option.fallback);
+        out.raw(option.fallback == kAuto ? std::string_view(R"("auto")") : option.fallback);
         break;
     case Type::texts: {
         Problems none;

@@ -17,13 +17,12 @@ Result<std::string> read_secret_file(std::string_view reference, const std::stri
     if (std::error_code ignored; !std::filesystem::is_regular_file(path, ignored)) {
         return fail(Errc::invalid_argument, shown(path) + " is not a readable file");
     }
-    const auto bytes = read_input(path, kMaxBytes);
-    if (!bytes) {
-        return fail(Errc::invalid_argument, shown(path) + " " + bytes.error().message);
+    auto secret = read_input(path, kMaxBytes).and_then(decode_secret);
+    if (!secret) {
+        return fail(Errc::invalid_argument, shown(path) + " " + secret.error().message);
     }
-    auto secret = decode_secret(*bytes);
-    secret.erase(secret.find_last_not_of(" \t\r\n") + 1);
-    if (secret.empty()) {
+    secret->erase(secret->find_last_not_of(" \t\r\n") + 1);
+    if (secret->empty()) {
         return fail(Errc::invalid_argument, shown(path) + " is empty");
     }
     return secret;

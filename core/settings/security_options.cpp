@@ -100,11 +100,13 @@ constexpr std::array kSecurity{
     Option{"auth.enabled",
            Type::boolean,
            "",
-           "false",
+           "auto",
            0,
            0,
            "",
-           "Require a JSON Web Token (JWT) on requests. Also set secret, public_key or jwks_url.",
+           "Require a JSON Web Token (JWT) on requests. Also set secret, public_key or jwks_url. "
+           "auto means false, but the broker does not start with it if a key is set, or if listen "
+           "is not a loopback address and clients need no certificate.",
            {"JWT_ENABLED"},
            [](Settings& s, Value v) { s.auth.enabled = v.flag; }},
     Option{"auth.algorithm",
@@ -125,7 +127,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Shared secret for HS256, HS384 and HS512, or file:PATH.",
+           "Shared secret of at least 32 bytes for HS256, HS384 and HS512, or file:PATH.",
            {"JWT_SECRET"},
            [](Settings& s, Value v) { s.auth.secret = if_any(std::move(v.text)); }},
     Option{"auth.public_key",
@@ -188,7 +190,7 @@ constexpr std::array kSecurity{
            0,
            0,
            "",
-           "Required token audience. With none, any audience is accepted.",
+           "Required token audience. With none, any audience is accepted. jwks_url needs one.",
            {"JWT_AUDIENCE"},
            [](Settings& s, Value v) { s.auth.audience = if_any(std::move(v.text)); }},
     Option{"auth.audience_claim",
@@ -215,11 +217,12 @@ constexpr std::array kSecurity{
     Option{"auth.skip_paths",
            Type::texts,
            "",
-           "[/health, /metrics/prometheus, /metrics, /]",
+           "[/health]",
            0,
            0,
            "",
-           "Paths that are served without a token. Each must match exactly.",
+           "Paths that are served without a token. Each must match exactly. The metrics cannot "
+           "be listed.",
            {"JWT_SKIP_PATHS"},
            [](Settings& s, Value v) { s.auth.skip_paths = std::move(v.texts); }},
     Option{"auth.allowed_origins",
@@ -300,33 +303,38 @@ constexpr std::array kSecurity{
                       "an existing queue or a group's position.",
            .env = {"JWT_ROLE_PRODUCE_CONSUME"},
            .put = [](Settings& s, Value v) { s.auth.role_produce_consume = std::move(v.text); }},
+    Option{.name = "auth.role_metrics",
+           .type = Type::text,
+           .fallback = "metrics",
+           .meaning = "Name of the role that can read only the metrics.",
+           .env = {"JWT_ROLE_METRICS"},
+           .put = [](Settings& s, Value v) { s.auth.role_metrics = std::move(v.text); }},
     Option{.name = "auth.tenant_claim",
            .type = Type::text,
-           .fallback = "queen_tenant",
-           .meaning = "Token claim that binds a token to the tenant with this UUID.",
+           .fallback = "auto",
+           .meaning = "Token claim that binds a token to the tenant with this UUID. auto means "
+                      "queen_tenant.",
            .env = {"JWT_TENANT_CLAIM"},
            .put = [](Settings& s, Value v) { s.auth.tenant_claim = std::move(v.text); }},
     Option{.name = "auth.queues_claim",
            .type = Type::text,
-           .fallback = "queen_queues",
+           .fallback = "auto",
            .meaning = "Token claim that limits a token to a list of queue patterns, such as "
-                      "orders.*.",
+                      "orders.*. auto means queen_queues.",
            .env = {"JWT_QUEUES_CLAIM"},
            .put = [](Settings& s, Value v) { s.auth.queues_claim = std::move(v.text); }},
     Option{.name = "auth.require_tenant_claim",
            .type = Type::boolean,
-           .fallback = "false",
-           .meaning =
-               "Reject tokens without the tenant claim, which otherwise reach every tenant. The "
-               "value * then grants all.",
+           .fallback = "auto",
+           .meaning = "Reject tokens without the tenant claim, which otherwise reach every tenant. "
+                      "The value * then grants all. auto means true if tenant_claim is set.",
            .env = {"JWT_REQUIRE_TENANT_CLAIM"},
            .put = [](Settings& s, Value v) { s.auth.require_tenant_claim = v.flag; }},
     Option{.name = "auth.require_queues_claim",
            .type = Type::boolean,
-           .fallback = "false",
-           .meaning =
-               "Reject tokens without the queues claim, which otherwise reach every queue. The "
-               "value * then grants all.",
+           .fallback = "auto",
+           .meaning = "Reject tokens without the queues claim, which otherwise reach every queue. "
+                      "The value * then grants all. auto means true if queues_claim is set.",
            .env = {"JWT_REQUIRE_QUEUES_CLAIM"},
            .put = [](Settings& s, Value v) { s.auth.require_queues_claim = v.flag; }},
 
@@ -396,67 +404,6 @@ void check_tls(Layers& layers) {
     }
 }
 
-void check_keys(Layers& layers) {
-    const auto given = [&](std::string_view option) {
-        return layers.held(option).value.text != kNone;
-    };
-    const Held& enabled = layers.held("auth.enabled");
-    const Held& algorithm = layers.held("auth.algorithm");
-    for (const std::string_view option :
-         {"auth.enabled", "auth.algorithm", "auth.secret", "auth.public_key", "auth.jwks_url"}) {
-        if (layers.faulty(option)) { // the value is not the intended one
-            return;
-        }
-    }
-    const bool shared = given("auth.secret");
-    const bool asymmetric = given("auth.public_key") || given("auth.jwks_url");
-    if (!enabled.value.flag) {
-        for (const std::string_view option : {"auth.secret", "auth.public_key", "auth.jwks_url"}) {
-            if (given(option)) {
-                layers.warnings().push_back(to_string(layers.held(option).place) + ": " +
-                                            std::string(option) +
-                                            ": has no effect while auth.enabled is false; set it "
-                                            "to true to require tokens");
-            }
-        }
-        return;
-    }
-    if (!shared && !asymmetric) {
-        layers.complain(enabled.place, "auth.enabled",
-                        "is true but no verification key is configured; set auth.secret, "
-                        "auth.public_key or auth.jwks_url");
-        return;
-    }
-    const std::string_view name = algorithm.value.text;
-    const Place& place = algorithm.built_in ? enabled.place : algorithm.place;
-    if (name.starts_with("HS") && !shared) {
-        layers.complain(place, "auth.algorithm",
-                        std::string(name) +
-                            " needs auth.secret; allowed with the configured key: "
-                            "RS256 to RS512, PS256 to PS512, ES256 to ES512, EdDSA, auto");
-    } else if (!name.starts_with("HS") && name != "auto" && !asymmetric) {
-        layers.complain(place, "auth.algorithm",
-                        std::string(name) + " needs auth.public_key or auth.jwks_url; allowed with "
-                                            "the configured key: HS256, HS384, HS512, auto");
-    }
-    if (given("auth.jwks_url") && !given("auth.audience")) {
-        layers.warnings().push_back(
-            to_string(layers.held("auth.jwks_url").place) +
-            ": auth.jwks_url: without auth.audience, the broker also accepts tokens that the "
-            "provider issued for other applications; set auth.audience");
-    }
-    if (const Held& claim = layers.held("auth.audience_claim");
-        claim.value.text != "aud" && !given("auth.audience")) {
-        layers.complain(claim.place, "auth.audience_claim", "needs auth.audience");
-    }
-    constexpr std::size_t kShortSecret = 32; // RFC 7518, 3.2: at least the size of the hash
-    if (shared && layers.held("auth.secret").value.text.size() < kShortSecret) {
-        layers.warnings().push_back(to_string(layers.held("auth.secret").place) +
-                                    ": auth.secret: is shorter than 32 bytes; use a longer one, "
-                                    "because anyone who guesses it can sign tokens");
-    }
-}
-
 void check_url(Layers& layers) {
     const Held& url = layers.held("auth.jwks_url");
     const std::string& text = url.value.text;
@@ -514,23 +461,10 @@ void check_origins(Layers& layers) {
     }
 }
 
-/// Identity providers leave out a claim that is empty or too long.
-void check_claims(Layers& layers) {
-    for (const auto& [claim, required, reach] :
-         {std::array{"auth.tenant_claim", "auth.require_tenant_claim", "tenant"},
-          std::array{"auth.queues_claim", "auth.require_queues_claim", "queue"}}) {
-        if (!layers.held(claim).built_in && layers.held(required).built_in) {
-            layers.warnings().push_back(to_string(layers.held(claim).place) + ": " + claim +
-                                        ": a token without this claim reaches every " + reach +
-                                        "; set " + required + " to true");
-        }
-    }
-}
-
 void check_roles(Layers& layers) {
-    constexpr std::array<std::string_view, 5> kRoles{"auth.role_admin", "auth.role_read_write",
-                                                     "auth.role_read_only", "auth.role_write_only",
-                                                     "auth.role_produce_consume"};
+    constexpr std::array<std::string_view, 6> kRoles{
+        "auth.role_admin",      "auth.role_read_write",      "auth.role_read_only",
+        "auth.role_write_only", "auth.role_produce_consume", "auth.role_metrics"};
     for (std::size_t i = 0; i < kRoles.size(); ++i) {
         for (std::size_t j = 0; j < i; ++j) {
             if (layers.held(kRoles[i]).value.text == layers.held(kRoles[j]).value.text) {
@@ -551,12 +485,10 @@ std::span<const Option> security_options() {
 void check_security(Layers& layers) {
     check_encryption(layers);
     check_tls(layers);
-    check_keys(layers);
     check_url(layers);
     check_paths(layers);
     check_origins(layers);
     check_roles(layers);
-    check_claims(layers);
     const Held& header = layers.held("tenancy.header");
     if (header.value.flag && !layers.faulty("tenancy.trusted_proxy") &&
         !layers.held("tenancy.trusted_proxy").value.flag) {

@@ -13,8 +13,7 @@ inline constexpr std::string_view kNone = "none";
 std::span<const Option> security_options();
 
 /// Checks that the security options are consistent. A protection that is requested but cannot work
-/// is an error, which prevents startup. A weak setup, or a key that is configured while
-/// authentication is disabled, causes a warning.
+/// is an error, which prevents startup. See also resolve_authentication().
 void check_security(Layers& layers);
 
 } // namespace queen::settings

@@ -125,7 +125,7 @@ struct AuthSettings {
     std::vector<std::string> skip_paths, allowed_origins;
     std::string audience_claim{"aud"}, role_claim, roles_claim;
     std::string role_admin, role_read_write, role_read_only, role_write_only;
-    std::string role_produce_consume;
+    std::string role_produce_consume, role_metrics;
     std::string tenant_claim, queues_claim;
     bool require_tenant_claim = false, require_queues_claim = false;
 };

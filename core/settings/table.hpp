@@ -14,9 +14,9 @@ namespace queen::settings {
 
 enum class Type {
     text,
-    whole, ///< an integer; `unit` names what it counts
-    real,  ///< a number with decimals
-    boolean,
+    whole,      ///< an integer; `unit` names what it counts
+    real,       ///< a number with decimals
+    boolean,    ///< may also be `auto`, if that is the default
     duration,   ///< written with a unit in YAML, stored as whole milliseconds
     size,       ///< written with a unit in YAML, stored as bytes
     choice,     ///< one of `choices`
@@ -33,6 +33,9 @@ constexpr bool is_list(Type type) noexcept {
     return type == Type::texts || type == Type::routes || type == Type::keys ||
            type == Type::plugins;
 }
+
+/// The value of an option that the broker derives from others. A boolean holds it in `text`.
+inline constexpr std::string_view kAuto = "auto";
 
 /// A validated value. Depending on the option's type, `number` is an integer, milliseconds, bytes
 /// or a port.

@@ -202,8 +202,7 @@ private:
 
 /// An editor may show these as line breaks, but yaml-cpp does not end a comment there. At U+0004 it
 /// stops reading. Either would silently drop the options that follow.
-constexpr std::array<std::pair<std::string_view, std::string_view>, 5> kForbidden{{
-    {{"\0", 1}, "U+0000"},
+constexpr std::array<std::pair<std::string_view, std::string_view>, 4> kForbidden{{
     {"\x04", "U+0004"},
     {"\xc2\x85", "U+0085"},
     {"\u2028", "U+2028"},
@@ -214,9 +213,6 @@ Result<std::string> decode(const std::string& file, const std::string& bytes) {
     auto text = decode_text(bytes);
     if (!text) {
         return fail(Errc::invalid_argument, file + ": " + text.error().message);
-    }
-    if (!valid_utf8(*text)) { // yaml-cpp would silently substitute U+FFFD
-        return fail(Errc::invalid_argument, file + ": is not valid UTF-8");
     }
     for (const auto& [character, name] : kForbidden) {
         if (const auto at = text->find(character); at != std::string::npos) {

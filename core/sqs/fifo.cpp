@@ -2,8 +2,8 @@
 
 #include "base/json/json.hpp"
 #include "base/text/text.hpp"
-#include "broker/cluster/switches.hpp"
 #include "broker/kv/kv.hpp"
+#include "broker/peers/switches.hpp"
 #include "model/names.hpp"
 #include "sqs/state.hpp"
 

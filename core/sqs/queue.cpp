@@ -44,11 +44,11 @@ constexpr Attribute kAttributes[] = {
     {"ContentBasedDeduplication", Type::choice, "false", 0, 0, "true", true},
     {"DeduplicationScope", Type::choice, "queue", 0, 0, "messageGroup", true},
     {"FifoThroughputLimit", Type::choice, "perQueue", 0, 0, "perMessageGroupId", true},
+    {"KmsMasterKeyId", Type::text, "", 0, 2'048},
+    {"SqsManagedSseEnabled", Type::choice, "false", 0, 0, "true"},
     // These are stored and reported, and have no effect.
     {"Policy", Type::document, "", 0, kMaxDocument},
-    {"KmsMasterKeyId", Type::text, "", 0, 2'048},
     {"KmsDataKeyReusePeriodSeconds", Type::number, "", 60, 86'400},
-    {"SqsManagedSseEnabled", Type::choice, "false", 0, 0, "true"},
 };
 
 constexpr std::array<std::string_view, 7> kOtherAttributes{"RedrivePolicy",
@@ -131,6 +131,17 @@ bool is_queue_attribute(std::string_view name) {
     return find_attribute(name) != nullptr || std::ranges::count(kOtherAttributes, name) > 0;
 }
 
+StringMap encryption_requests(const StringMap& attributes) {
+    StringMap requests;
+    for (const auto& [key, value] : attributes) {
+        if ((key == "KmsMasterKeyId" && !value.empty()) ||
+            (key == "SqsManagedSseEnabled" && (value == "true" || value == "True"))) {
+            requests.emplace(key, value);
+        }
+    }
+    return requests;
+}
+
 Queue::Queue(std::string queue_name, const broker::QueueRecord& record)
     : name(std::move(queue_name)), id(record.id),
       created_at(
@@ -149,6 +160,8 @@ Queue::Queue(std::string queue_name, const broker::QueueRecord& record)
         return value != nullptr ? value->text : std::string();
     };
     individual_ = option("ackMode") == "individual";
+    encrypted_ = option("encryptionEnabled") == "true";
+    report_encryption();
     max_receives = parse_int(option("maxDeliveries")).value_or(0);
     redrive_queue = max_receives > 0 ? option("redriveQueue") : "";
     if (max_receives == 0 && metadata_.contains(kOwnTargetCount)) {
@@ -229,7 +242,20 @@ ApiResult<void> Queue::set_attributes(const StringMap& changes) {
                     "You can use one type of server-side encryption (SSE) at "
                     "one time. You can either enable KMS SSE or SQS SSE.");
     }
+    if (!encryption_requests(changes).empty()) {
+        encrypted_ = true;
+        options_["encryptionEnabled"] = "true";
+    }
+    report_encryption();
     return {};
+}
+
+void Queue::report_encryption() {
+    if (!encrypted_) {
+        metadata_.erase("KmsMasterKeyId");
+    }
+    metadata_["SqsManagedSseEnabled"] =
+        encrypted_ && attribute("KmsMasterKeyId").empty() ? "true" : "false";
 }
 
 ApiResult<void> Queue::set_attribute(const std::string& attribute_name, std::string value) {

@@ -30,6 +30,7 @@ struct Queue {
     StringMap attributes(std::string_view region) const;
     /// An empty value restores the default. The caller checks the target of a RedrivePolicy.
     ApiResult<void> set_attributes(const StringMap& changes);
+    bool is_encrypted() const noexcept { return encrypted_; }
     /// Whether its RedriveAllowPolicy lets it be the target of `source`.
     bool accepts_redrive_from(std::string_view source) const;
 
@@ -53,14 +54,20 @@ struct Queue {
 private:
     ApiResult<void> set_attribute(const std::string& attribute_name, std::string value);
     ApiResult<void> set_redrive_policy(std::string_view policy);
+    /// Makes the attributes of server-side encryption say whether the queue is encrypted.
+    void report_encryption();
 
     std::int64_t version_ = 0;
     bool individual_ = true; ///< whether each message is acked by itself
+    bool encrypted_ = false;
     StringMap metadata_;
     StringMap options_; ///< the changed ones, as JSON
 };
 
 /// Whether GetQueueAttributes knows the name.
 bool is_queue_attribute(std::string_view name);
+
+/// Those of `attributes` that turn server-side encryption on.
+StringMap encryption_requests(const StringMap& attributes);
 
 } // namespace queen::sqs

@@ -205,7 +205,11 @@ ApiResult<auth::Roles> Service::authenticate(Call& call) const {
     if (!parts_.settings.auth.enabled) {
         auto admission = tenants_.admit(call.request, {}, nullptr);
         if (admission.rejection) {
-            return fail(kInvalidParameterValue, "The header x-queen-tenant must be a UUID.");
+            return fail(kInvalidParameterValue,
+                        parts_.settings.tenancy.header
+                            ? "The header x-queen-tenant must be a UUID."
+                            : "The header x-queen-tenant names another tenant, but tenancy.header "
+                              "is off.");
         }
         call.tenant = std::move(admission.caller.tenant);
         return auth::Roles();
@@ -222,9 +226,16 @@ ApiResult<auth::Roles> Service::authenticate(Call& call) const {
     call.tenant = key->tenant;
     call.key_id = key->id;
     call.allowed.patterns = key->queues;
-    return verify_signature(call.request, *signature, key->secret, SystemClock::wall()).map([&key] {
-        return roles_of(*key);
-    });
+    if (auto valid = verify_signature(call.request, *signature, key->secret, SystemClock::wall());
+        !valid) {
+        return fail(std::move(valid).error());
+    }
+    if (const auto named = http::only_header(call.request, "x-queen-tenant");
+        named != "" && parse_uuid(named.value_or("")) != parse_uuid(key->tenant)) {
+        return fail(kInvalidParameterValue,
+                    "The header x-queen-tenant does not name the tenant of the key.");
+    }
+    return roles_of(*key);
 }
 
 ApiResult<void> Service::authorize(const Call& call, const Action& action,

@@ -1,5 +1,6 @@
 # Prometheus alert rules. The thresholds are starting points; adjust them to your workload.
 # Scrape each shard as one job whose name starts with "queen".
+# With authentication on, the scraper needs a token with the role `metrics`.
 # A scrape omits the metrics that come from the database while that is slow. The rules read those
 # over a range of 2m, because a gap would restart their `for`.
 # Only queen_queue_condition has the label `tenant`, and not for the default tenant.
@@ -16,7 +17,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Prometheus cannot scrape {{ $labels.instance }}.
-          description: Run `systemctl status queen` and read the log.
+          description: Run `systemctl status queen` and read the log. After a 401 or 403, check the scraper's token.
 
       - alert: QueenBrokerRestarting
         expr: resets(queen_uptime_seconds[30m]) > 2
@@ -176,7 +177,7 @@ groups:
           summary: No worker of {{ $labels.queue }} knows the task {{ $labels.task }}.
           description: >-
             Deploy a worker that has the task, or give a renamed task an alias.
-            Run `queenctl workers{{ with $labels.tenant }} --tenant {{ . }}{{ end }}` to see the workers.
+            Run `queenctl workers list{{ with $labels.tenant }} --tenant {{ . }}{{ end }}` to see the workers.
 
       - alert: QueenTaskCrashing
         expr: max by (job, tenant, queue, task) (max_over_time(queen_queue_condition{reason="crashing"}[2m]))

@@ -45,12 +45,6 @@ Mesh::~Mesh() {
 }
 
 void Mesh::warn() const {
-    const std::string where = options_.listen.text();
-    if (options_.secret.empty() && !is_loopback(options_.listen.host)) {
-        log_(plugin::LogLevel::warning, "no secret is set and the port " + where +
-                                            " is reachable from other machines, so anyone can send "
-                                            "hints; set secret or QUEEN_SYNC_SECRET");
-    }
     if (!options_.secret.empty() && options_.secret.size() < kShortSecret) {
         log_(plugin::LogLevel::warning,
              "the secret is shorter than " + std::to_string(kShortSecret) +

@@ -8,8 +8,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <fstream>
-#include <iterator>
 
 namespace queen::mesh {
 namespace {
@@ -174,30 +172,6 @@ std::string parse_listen(std::string_view text) {
     return host;
 }
 
-std::string read_secret(std::string_view text) {
-    constexpr std::string_view kFile = "file:";
-    if (!text.starts_with(kFile)) {
-        return std::string(text);
-    }
-    const std::string path(text.substr(kFile.size()));
-    if (!path.starts_with('/')) {
-        throw ConfigError("secret", "'file:" + path + "' is not an absolute path");
-    }
-    std::ifstream in(path, std::ios::binary);
-    std::string content((std::istreambuf_iterator<char>(in)), std::istreambuf_iterator<char>());
-    if (content.starts_with("\xff\xfe") || content.starts_with("\xfe\xff")) {
-        throw ConfigError("secret", "the file '" + path + "' is UTF-16; save it as UTF-8");
-    }
-    if (constexpr std::string_view kBom = "\uFEFF"; content.starts_with(kBom)) {
-        content.erase(0, kBom.size());
-    }
-    content.erase(content.find_last_not_of(kBlanks) + 1);
-    if (!in.is_open() || content.empty()) {
-        throw ConfigError("secret", "the file '" + path + "' cannot be read, or is empty");
-    }
-    return content;
-}
-
 void check(const Options& options) {
     if (options.dead_threshold < 2 * options.heartbeat) {
         throw ConfigError(
@@ -206,6 +180,19 @@ void check(const Options& options) {
     }
     if (!hint_json::is_server_id(options.server_id)) {
         throw ConfigError("server_id", std::string(hint_json::kNoServerId));
+    }
+    if (!options.enabled || options.peers.empty()) {
+        return; // no port is opened
+    }
+    if (options.secret.starts_with("${") && options.secret.ends_with('}')) {
+        throw ConfigError("secret", "is a variable that was not expanded, so anyone can guess it; "
+                                    "write the secret itself, or file:PATH");
+    }
+    if (options.secret.empty() && options.require_secret && !is_loopback(options.listen.host)) {
+        throw ConfigError("listen", options.listen.text() +
+                                        " is reachable from other machines, but no secret is set; "
+                                        "set secret (environment: QUEEN_SYNC_SECRET), or set "
+                                        "require_secret to false to accept hints from anyone");
     }
 }
 

@@ -27,6 +27,7 @@ struct Options {
     std::string secret; ///< empty: no authentication
     std::string server_id;
     std::string instance; ///< unique per process; if empty, none is sent, as in the old protocol
+    bool require_secret = true; ///< unless the address is a loopback address
     bool require_challenge = true;
     Nanoseconds heartbeat = std::chrono::seconds(1);
     Nanoseconds dead_threshold = std::chrono::seconds(5);
@@ -60,10 +61,6 @@ std::size_t older_port(std::size_t port, std::size_t older);
 /// Accepts a numeric address, `localhost`, or `*` for all interfaces.
 /// @errors ConfigError for `listen`
 std::string parse_listen(std::string_view text);
-
-/// Returns `text` itself or, for `file:/path`, the file's contents without trailing whitespace.
-/// @errors ConfigError for `secret`; the message never contains the secret
-std::string read_secret(std::string_view text);
 
 /// @errors ConfigError for values that contradict each other
 void check(const Options& options);

@@ -207,7 +207,7 @@ bool Outgoing::challenged(std::string_view json, SteadyTime now) {
     switch (kin_of(reading, options)) {
     case Kin::ourselves:
         context_.roster.learnt(index_, reading.server_id());
-        leave_alone(reading.instance().empty(), now);
+        leave_alone(now);
         return false;
     case Kin::namesake:
         if (!context_.namesakes.told(reading.instance())) {
@@ -235,16 +235,12 @@ bool Outgoing::challenged(std::string_view json, SteadyTime now) {
 }
 
 /// Stops using a peer address that leads to this broker.
-/// @param by_id the peer sent no instance id, so only its server id matched
-void Outgoing::leave_alone(bool by_id, SteadyTime now) {
+void Outgoing::leave_alone(SteadyTime now) {
     if (told_error_ != "ourselves") {
         told_error_ = "ourselves";
         context_.log(plugin::LogLevel::info,
                      "peer " + address_.text() + " has the same server id " +
-                         context_.options.server_id +
-                         (by_id ? ": it is this broker, or one with a copy of its data directory"
-                                : ": it is this broker") +
-                         "; ignoring this peer");
+                         context_.options.server_id + ": it is this broker; ignoring this peer");
     }
     close();
     state_ = State::ourselves;

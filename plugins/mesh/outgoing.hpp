@@ -52,7 +52,7 @@ private:
     void greet(SteadyTime now);
     void read(SteadyTime now);
     bool challenged(std::string_view json, SteadyTime now); ///< @return false if it disconnected
-    void leave_alone(bool by_id, SteadyTime now);
+    void leave_alone(SteadyTime now);
     void become_ready(SteadyTime now);
     bool write(SteadyTime now); ///< @return whether all of writing_ was sent
     void say(std::string frame);

@@ -25,6 +25,8 @@ constexpr queen_option kOptions[] = {
     plugin::text("secret", {.fallback = "", .env = "QUEEN_SYNC_SECRET"},
                  "Shared secret for peer authentication, or file:PATH. An empty value disables "
                  "authentication."),
+    plugin::boolean("require_secret", {.fallback = "true"},
+                    "Do not start without a secret, unless listen is a loopback address."),
     plugin::boolean("require_challenge", {.fallback = "true"},
                     "Reject peers that use the old handshake, which can be replayed."),
     plugin::duration("heartbeat",
@@ -59,7 +61,8 @@ std::unique_ptr<plugin::MeshLink> make(plugin::MeshPluginHost& host) {
     options.listen = {mesh::parse_listen(host.string("listen")), static_cast<std::uint16_t>(port)};
     options.peers = mesh::parse_peers(
         mesh::older_peers(host.string("peers"), host.string("udp_peers")), options.listen.port);
-    options.secret = mesh::read_secret(host.string("secret"));
+    options.secret = host.string("secret");
+    options.require_secret = host.boolean("require_secret");
     options.require_challenge = host.boolean("require_challenge");
     options.heartbeat = host.duration("heartbeat");
     options.dead_threshold = host.duration("dead_threshold");

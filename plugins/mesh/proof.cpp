@@ -39,15 +39,10 @@ std::string hmac(std::string_view secret, std::string_view message) {
 std::string message(std::string_view word, const Exchange& exchange) {
     std::string out(word);
     for (const std::string_view part :
-         {exchange.dialler, exchange.acceptor, exchange.hello_nonce, exchange.challenge_nonce}) {
+         {exchange.dialler, exchange.acceptor, exchange.hello_nonce, exchange.challenge_nonce,
+          exchange.dialler_instance, exchange.acceptor_instance}) {
         out += '\n';
         out += part;
-    }
-    if (!exchange.dialler_instance.empty() && !exchange.acceptor_instance.empty()) {
-        out += '\n';
-        out += exchange.dialler_instance;
-        out += '\n';
-        out += exchange.acceptor_instance;
     }
     return out;
 }

@@ -31,7 +31,6 @@ std::string hello_mac(std::string_view secret, std::string_view nonce);
 struct Exchange {
     std::string_view dialler, acceptor; ///< server ids
     std::string_view hello_nonce, challenge_nonce;
-    /// Covered only if both sides sent one, because older brokers do not.
     std::string_view dialler_instance{}, acceptor_instance{};
 };
 std::string challenge_mac(std::string_view secret, const Exchange& exchange);

@@ -20,17 +20,6 @@ constexpr Sandbox::Budget kCallBudget{10'000, std::chrono::milliseconds(50)};
 constexpr std::size_t kMaxNameBytes = 255;
 constexpr int kMaxWeight = 1'000'000;
 
-/// The first line that is not valid UTF-8, or 0.
-std::ptrdiff_t first_line_outside_utf8(lua_State* lua, std::string_view text) {
-    lua_getglobal(lua, LUA_UTF8LIBNAME);
-    lua_getfield(lua, -1, "len");
-    lua_pushlstring(lua, text.data(), text.size());
-    lua_call(lua, 1, 2);
-    const auto position = static_cast<std::size_t>(lua_tointeger(lua, -1)); // nil gives 0
-    lua_pop(lua, 3);
-    return position == 0 ? 0 : 1 + std::ranges::count(text.substr(0, position), '\n');
-}
-
 /// Pops a function, and describes where it is defined.
 lua_Debug pop_definition(lua_State* lua) {
     lua_Debug definition{};
@@ -145,9 +134,7 @@ Policy::Policy(const std::string& name, std::string_view text, const Clock& cloc
     }
     const SourceText source(text);
     may_read_running_ = source.contains("running");
-    std::ptrdiff_t foreign_line = 0;
     const auto failure = sandbox_.run(kLoadBudget, [&](lua_State* lua) {
-        foreign_line = first_line_outside_utf8(lua, text);
         if (luaL_loadbufferx(lua, text.data(), text.size(), ("=" + name_).c_str(), "t") != LUA_OK) {
             lua_error(lua);
         }
@@ -164,11 +151,6 @@ Policy::Policy(const std::string& name, std::string_view text, const Clock& cloc
     if (std::ranges::count(functions_, LUA_NOREF, &Function::reference) == std::ssize(functions_)) {
         throw std::invalid_argument(
             "defines none of the functions rank, share, not_before and worker");
-    }
-    if (foreign_line > 0) {
-        warn_(name_ + ":" + std::to_string(foreign_line) +
-              ": this line is not UTF-8, so a name with such letters matches no key; save the "
-              "file as UTF-8");
     }
 }
 

@@ -38,15 +38,6 @@ class Acks(Scenario):
         self.assertEqual([("durationMs" in ack, ack.get("started")) for ack in acks_of(proxy)],
                          [(True, None), (False, False)])
 
-    def test_a_broker_without_refunds_is_not_asked_for_one(self) -> None:
-        self.driver().send(calls([0], expiresAtMs=1))
-        proxy = self.proxy()
-        proxy.announce("workflows", "limits")
-        self.worker(via=proxy)
-        self.wait_until_finished()
-        self.assertEqual([("durationMs" in ack, "started" in ack) for ack in acks_of(proxy)],
-                         [(False, False)])
-
 
 class Gather(Scenario):
     def gather_of_pop(self, proxy: Proxy, **work: int) -> list[str] | None:
@@ -59,11 +50,6 @@ class Gather(Scenario):
         self.assertEqual(self.gather_of_pop(self.proxy()), ["25"])
         self.assertEqual(self.gather_of_pop(self.proxy(), gatherMs=1000), ["1000"])
         self.assertIsNone(self.gather_of_pop(self.proxy(), gatherMs=0))
-
-    def test_an_older_broker_does_not_get_the_option(self) -> None:
-        proxy = self.proxy()
-        proxy.announce("workflows", "limits")
-        self.assertIsNone(self.gather_of_pop(proxy))
 
     def test_a_busy_queue_acknowledges_the_neighbours_of_a_long_job(self) -> None:
         worker = self.worker(work={"gatherMs": 200})

@@ -30,8 +30,7 @@ class Side:
         self.start()
 
     def start(self):
-        self.worker = self.test.driver(via=self.proxy, consumers=self.consumers, work={"slots": 4},
-                                       released=os.environ.get("QUEEN_BATCH_RELEASE"))
+        self.worker = self.test.driver(via=self.proxy, consumers=self.consumers, work={"slots": 4})
 
     def push(self, jobs):
         self.test.broker.call("push", {"items": [

@@ -28,7 +28,6 @@ class BatchScenario(StreamScenario):
     def reporting_proxy(self):
         """Asks for a report every second."""
         proxy = self.proxy()
-        proxy.announce(*self.broker.call("capabilities")["features"], "workerGroups")
         proxy.inject("workers", itertools.repeat((200, {}, {"intervalMs": 1000})))
         return proxy
 

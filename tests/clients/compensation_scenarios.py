@@ -1,8 +1,6 @@
 """What holds between a workflow, its children and its hooks."""
 from harness.flows import FlowScenario, also
-from harness.programs import (
-    HOUR, attempt, bug, children, first, invoke, nap, race, receive, step, wait,
-)
+from harness.programs import HOUR, attempt, bug, children, first, invoke, nap, step, wait
 
 DIES = bug("dies", fatal=True)
 
@@ -133,31 +131,3 @@ class Resuming(FlowScenario):
         self.app.work(concurrency=1)
         self.app.events.wait("ran", name="two")
         self.assertLess(len(self.app.events.find("ran", name="one")), len(flows))
-
-    def test_jobs_that_0_3_0_has_suspended_resume(self) -> None:
-        self.resume_jobs_of("0.3.0")
-
-    def test_jobs_that_0_4_0_has_suspended_resume(self) -> None:
-        self.resume_jobs_of("0.4.0")
-
-    def test_jobs_that_0_5_0_has_suspended_resume(self) -> None:
-        self.resume_jobs_of("0.5.0")
-
-    def test_jobs_that_0_6_0_has_suspended_resume(self) -> None:
-        self.resume_jobs_of("0.6.0")
-
-    def resume_jobs_of(self, release: str) -> None:
-        self.own_app().add_saga()
-        flow = self.submit(
-            attempt([step("card", "declined")], [child("pay", step("wallet"))]),
-            race([receive("early", "vote")], [step("quick")], direct=True), nap(),
-            receive("late", "vote", 0))
-        old = self.app.work(released=release)
-        flow.wait("reached", name="nap")
-        flow.suspended()
-        old.stop()
-        flow.call("send", "vote", 1)
-        flow.signal("nap")
-        self.app.work()
-        self.assertEqual(flow.result()[1:], [[1, ["quick#1"]], None, ["vote", 1]])
-        self.assertEqual(flow.effects(), ["card", "wallet", "quick"])

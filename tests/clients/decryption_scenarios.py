@@ -73,6 +73,13 @@ class AfterARotation(KeyScenario):
         worker.stop()
         self.proxy.broker.close()
 
+    def pop_without_key(self) -> None:
+        self.lose_key()
+        worker = self.app.work(self.proxy)
+        self.app.events.wait_for_log("no configured key decrypts the waiting messages")
+        worker.stop()
+        self.proxy.broker.close()
+
     def work_with_key(self, suffix: str = "") -> None:
         self.skip_delays(suffix)
         self.app.work()
@@ -80,7 +87,7 @@ class AfterARotation(KeyScenario):
     def test_a_job_waits_for_the_key_of_its_payload(self) -> None:
         self.prepare(encryptionEnabled=True)
         flows = [self.submit(task=task) for task in ("untracked", "workflow")]
-        self.work_without_key(2)
+        self.pop_without_key()
         self.work_with_key()
         for flow in flows:
             flow.wait("returned")
@@ -133,7 +140,10 @@ class AfterARotation(KeyScenario):
     def check_hook(self, flow: Flow, steps: dict[str, str]) -> None:
         flow.call("cancel")
         eventually(lambda: self.app.broker.depth(flow.queue + "$failures") == (1, 0))
-        self.work_without_key(1, "$failures")
+        if steps:
+            self.work_without_key(1, "$failures")
+        else:
+            self.pop_without_key()
         self.work_with_key("$failures")
         [hook] = self.app.events.wait("hook")
         self.assertEqual((hook["jobId"], hook["steps"]), (flow.id, steps))

@@ -1,8 +1,7 @@
 """Whatever happens, each accepted message is received once and in order, or stays listed.
 
 A step writes each message to a ledger with its idempotency key. It may repeat after a kill, but
-only with the same key. QUEEN_ENTITY_SEED chooses other gaps and faults. QUEEN_ENTITY_RELEASE runs
-the test of deploys and pauses with the library of that release.
+only with the same key. QUEEN_ENTITY_SEED chooses other gaps and faults.
 """
 import os
 import random
@@ -12,10 +11,10 @@ from concurrent.futures import ThreadPoolExecutor
 from string import Template
 
 from harness.modules import ModuleScenario
+from harness.scenario import PREVIOUS
 from support.waiting import eventually
 
 SEED = int(os.environ.get("QUEEN_ENTITY_SEED", 1))
-RELEASE = os.environ.get("QUEEN_ENTITY_RELEASE")
 ENTITIES, MESSAGES, IDLE, LEASE = 50, 12, 0.4, 2
 # A message may kill its job once. A failure hook reports what a cancelled job has received.
 TASKS = {"python": f"""
@@ -146,7 +145,7 @@ class Chaos(ModuleScenario):
         self.broker.call(self.job_path(), {"action": "retry", "state": "dead"})
 
     def unread(self, job):
-        listing = self.broker.call(self.job_path(job) + "/steps?version=2&sagas=true")
+        listing = self.broker.steps(self.queue, job)
         return [int(each["id"]) for each in listing["messages"]]
 
     def is_accounted_for(self, job):
@@ -175,11 +174,11 @@ class ChangingCode(ModuleScenario):
         self.workers, self.release_of = [], {}
 
     def test_deploys_and_pauses(self):
-        self.releases = [RELEASE]
+        self.releases = [None]
         self.go_through([self.pause, self.pause])
 
-    def test_deploys_with_workers_of_0_6_0_beside_the_current_ones(self):
-        self.releases = ["0.6.0", None]
+    def test_deploys_with_workers_of_the_previous_release_beside_the_current_ones(self):
+        self.releases = [PREVIOUS, None]
         self.go_through([])
         receivers = {self.release_of[each["pid"]] for each in self.events.find("got")}
         self.assertEqual(receivers, set(self.releases))
@@ -264,7 +263,7 @@ class ChangingCode(ModuleScenario):
 
     def check(self, job):
         label = f"{job}, seed {SEED}, topics {self.sent[job]}"
-        listing = self.broker.call(self.job_path(job) + "/steps?version=2&sagas=true")
+        listing = self.broker.steps(self.queue, job)
         stranded = [each["value"] for each in listing["messages"]
                     if each["topic"] not in self.code["topics"]]
         receptions = dict.fromkeys(

@@ -2,7 +2,7 @@
 from entity_scenarios import EntityScenario
 from harness.flows import FlowScenario, also
 from harness.programs import DAY, attempt, first, nap, race, receive, sleep, step, version, wait
-from harness.scenario import released_libraries
+from harness.scenario import PREVIOUS
 from support.waiting import eventually
 
 ADDED = [version([receive("r", "add")], [receive("r", ["add", "remove"])]),
@@ -157,7 +157,6 @@ class Retries(FlowScenario):
 
 class ReleasedHistories(FlowScenario):
     def setUp(self):
-        released_libraries("0.6.0")
         self.own_app().start()
 
     def change_workers(self, before, after):
@@ -181,8 +180,11 @@ class ReleasedHistories(FlowScenario):
     def test_the_jobs_that_0_6_0_has_begun_go_on(self):
         self.change_workers("0.6.0", None)
 
-    def test_0_6_0_finishes_the_jobs_that_this_library_has_begun(self):
-        self.change_workers(None, "0.6.0")
+    def test_the_jobs_that_0_7_0_has_begun_go_on(self):
+        self.change_workers("0.7.0", None)
+
+    def test_the_previous_release_finishes_the_jobs_that_this_library_has_begun(self):
+        self.change_workers(None, PREVIOUS)
 
 
 class Readers(EntityScenario):

@@ -1,5 +1,4 @@
 """Continuations and start calls, from a handler and a handle."""
-import itertools
 import re
 import subprocess
 import sys
@@ -331,23 +330,3 @@ class StartCalls(EntityScenario):
         """)
         self.assertEqual([re.search("reuse|handle's queue", each)[0] for each in errors],
                          ["reuse", "handle's queue", "handle's queue"])
-
-
-class OlderBroker(EntityScenario):
-    def test_both_calls_name_it(self):
-        link = self.proxy()
-        link.announce(*set(self.broker.call("capabilities")["features"]) - {"entities"})
-        link.inject("jobs", itertools.repeat((404, {}, {"error": "no", "code": "no_such_route"})))
-        [error] = self.with_tasks(link, python="""
-            try:
-                app.job(queue, "j").send("t", start=once.call())
-            except Exception as error:
-                print(error)
-        """, typescript="""
-            const sent = app.job(queue, 'j').send('t', 1, { start: once.call({}) });
-            await sent.catch((error) => console.log(error.message));
-        """)
-        self.assertIn("too old for start", error)
-        self.work(via=link, **TASKS)
-        self.enqueue("count", "j")
-        self.assertIn("too old for continue", self.finished("j")["lastError"])

@@ -113,17 +113,6 @@ class ExpiryAfterAStart(Scenario):
         self.assertEqual(self.expired(), [])
         self.assertEqual([each["attempt"] for each in self.events.wait("start", 2)], [1, 1])
 
-    def test_an_older_broker_is_not_told_of_an_interruption(self) -> None:
-        self.create_queue()
-        self.push({"n": 0, "gate": "never"})
-        (proxy := self.proxy()).announce("workflows", "limits", "refunds")
-        worker = self.worker(1, {"graceMs": 0}, via=proxy, declare=self.declare(),
-                             **{"async": True})
-        self.events.wait("start")
-        worker.stop()
-        [ack] = proxy.bodies("ack")[0]["acknowledgments"]
-        self.assertEqual((ack["status"], "interrupted" in ack), ("postponed", False))
-
     @slow
     def test_a_job_that_is_cut_off_in_a_child_process_runs_again(self) -> None:
         self.create_queue()

@@ -255,7 +255,8 @@ class Commands(Foreign):
 class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         args = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["args"]
-        self.server.requests.append((self.path, self.headers["Authorization"]))
+        self.server.requests.append(
+            (self.path, self.headers["Authorization"], "User-Agent" in self.headers))
         if args.get("waits"):
             self.server.gate.wait()
         if "status" in args:
@@ -285,7 +286,7 @@ class Endpoints(Foreign):
         for name, args in {"moved": {"status": 307}, "reset": {}}.items():
             self.push(name, **args)
             self.ended(name, "dead", 2)
-        self.assertEqual(set(server.requests), {("/jobs", "Bearer sesame")})
+        self.assertEqual(set(server.requests), {("/jobs", "Bearer sesame", True)})
 
     def test_a_503_uses_a_retry_that_waits_for_its_header_or_a_longer_back_off(self) -> None:
         self.serve()

@@ -59,10 +59,3 @@ class Handles(Scenario):
         self.assertEqual(producer.job("result", "inner")["value"], 7)
         self.assertEqual(self.events.numbers("end"), [1])
         self.assertEqual(self.broker.dead_letters(self.queue), [])
-
-    def test_an_older_broker_is_named(self):
-        proxy = self.proxy()
-        proxy.announce("workflows")
-        driver = self.driver(via=proxy)
-        self.assertIn("too old", driver.job("reschedule", "j", delayMs=0)["text"])
-        self.assertIn("too old", driver.job("status", "j", withArgs=True)["text"])

@@ -1,6 +1,5 @@
 """Failure hooks."""
 import itertools
-import os
 import tempfile
 from urllib.parse import quote
 
@@ -130,14 +129,6 @@ class Hooks(HookScenario):
         self.broker.call(f"resources/queues/{notices}/retrying/run", method="POST")
         self.assert_hook("second", task="job")
 
-    def test_a_worker_with_a_hook_does_not_start_on_a_broker_without_notices(self):
-        proxy = self.proxy()
-        proxy.inject("capabilities", itertools.repeat((200, {}, {"features": []})))
-        with open(os.devnull, "w") as nothing:
-            worker = self.start(settings={"via": proxy, "stderr": nothing})
-        self.assertEqual(worker.exit_status(), 1)
-        self.events.wait_for_log("too old for failure hooks")
-
     def test_a_hook_runs_when_the_worker_has_died_with_the_job(self):
         self.create_queue(leaseTime=1, maxDeliveries=1)
         worker = self.start()
@@ -214,11 +205,6 @@ class HooksOfRemoteTasks(HookScenario):
     def test_the_notice_waits_while_the_program_with_the_hook_restarts(self) -> None:
         self.report("runner", ["job"])
         self.report("hook", [], ["job"], stopped=True)
-        self.assert_notice_waits()
-
-    def test_the_notice_waits_for_a_reader_that_does_not_report_its_hooks(self) -> None:
-        self.report("runner", ["job"])
-        self.report("hook", [], [], library="python/0.4.0")
         self.assert_notice_waits()
 
     def test_the_notice_waits_if_the_token_may_not_list_workers(self) -> None:

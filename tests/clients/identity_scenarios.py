@@ -1,5 +1,4 @@
 """A job's id and idempotency keys, reused ids, compensation, and the messages of a handle."""
-import os
 import uuid
 from typing import Any
 
@@ -209,11 +208,3 @@ class WithBroker(IdentityScenario):
         self.enqueue("saga", 1, permanent=True)
         self.events("hook", owner="app", superseded=True)
         self.assertEqual(app.events.find("hook", owner="task"), [])
-
-    def test_a_worker_that_compensates_does_not_start_on_an_older_broker(self) -> None:
-        app = self.declare()
-        proxy = app.proxy()
-        proxy.announce("workflows", "notices")
-        with open(os.devnull, "w") as nothing:
-            self.assertEqual(app.start(proxy, stderr=nothing, work={}).exit_status(), 1)
-        app.events.wait_for_log("too old for hooks that compensate")

@@ -32,9 +32,9 @@ class Priorities(Scenario):
     def test_an_option_that_the_queue_ignores_is_logged(self):
         self.create_queue(ordering="partition", ackMode="cumulative")
         producer = self.driver(track=True)
-        producer.send(calls([0], jobId="a"))
+        [sent] = producer.send(calls([0]))
         self.events.wait_for_log("jobId")
-        self.assertEqual(producer.job("result", "a")["error"], "JobNotFoundError")
+        self.assertEqual(producer.job("result", sent["jobId"])["error"], "JobNotFoundError")
 
 
 class Handles(Scenario):

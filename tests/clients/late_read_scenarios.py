@@ -119,12 +119,6 @@ class LateReads(ModuleScenario):
         self.assertEqual((self.charged_months(), self.writes()), ([1], ["release", "save"]))
         self.assertEqual(self.broker.job(self.queue, "j")["errors"], [])
 
-    def test_a_job_goes_on_if_an_older_broker_rejects_the_confirmation(self):
-        self.link.inject("steps", [(400, {}, {"error": "unknown op", "code": "bad_request"})])
-        self.start_with_slow_pop()
-        self.assertEqual((self.charged_months(), self.writes()), ([1], ["release", "save"]))
-        self.assertEqual(self.broker.job(self.queue, "j")["errors"], [])
-
     def test_a_confirmation_that_fails_ends_the_attempt(self):
         self.link.inject("steps", [(403, {}, {"error": "not now", "code": "forbidden"})])
         self.start_with_slow_pop()

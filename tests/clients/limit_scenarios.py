@@ -149,16 +149,14 @@ class Limits(Keyed):
     def test_a_worker_starts_only_if_its_limit_is_stored(self):
         self.create_queue()
         forbidden = (403, {}, {"error": "forbidden", "code": "forbidden"})
-        old = (404, {}, {"error": "not found", "code": "no_such_route"})
         self.settings = {}
-        for route, fault in (("configure", forbidden), ("capabilities", old)):
-            proxy = self.proxy()
-            proxy.inject("declarations", [forbidden])
-            proxy.inject(route, [fault] * 9)
-            worker = self.worker(via=proxy, queues={self.queue: {"limit": {"running": 2}}},
-                                 stderr=subprocess.DEVNULL)
-            self.assertEqual(worker.exit_status(), 1)
-        self.events.wait_for_log("cannot store the limit", 2)
+        proxy = self.proxy()
+        proxy.inject("declarations", [forbidden])
+        proxy.inject("configure", [forbidden] * 9)
+        worker = self.worker(via=proxy, queues={self.queue: {"limit": {"running": 2}}},
+                             stderr=subprocess.DEVNULL)
+        self.assertEqual(worker.exit_status(), 1)
+        self.events.wait_for_log("cannot store the limit")
 
         self.create_queue(maxRunning=5)  # an operator's value
         proxy = self.proxy()
@@ -169,13 +167,9 @@ class Limits(Keyed):
         self.assert_each_ran_once([0])
 
     def test_a_worker_exits_with_the_reason_when_its_declaration_is_rejected(self) -> None:
-        older = self.proxy()
-        older.announce("workflows", "limits")
-        older.inject("configure", [(400, {}, {"error": "it has no code", "invalid": ["rate"]})])
         ordered = {"ordering": "partition", "ackMode": "cumulative"}
         limited = {"queues": {self.queue: {**ordered, "limit": {"running": 2}}}}
         for reason, settings in {
-            "it has no code (status 400)": {**limited, "via": older},
             "partitionRate need ackMode": limited,
             "failure notices need ackMode": {"queues": {self.queue: ordered}, "onFailure": True},
         }.items():
@@ -220,26 +214,14 @@ class Declarations(Keyed):
 
     def test_a_window_does_not_become_a_bucket(self) -> None:
         self.create_queue(rate="3/d", partitionRate="3/d")
-        older, forbidden = self.proxy(), self.proxy()
-        older.announce("workflows", "limits")
+        forbidden = self.proxy()
         for route in "declarations", "configure":
             forbidden.inject(route, [(403, {}, {"error": "forbidden", "code": "forbidden"})] * 9)
-        for proxy, level, text in ((older, "limit", "(rateWindow): the broker is too old"),
-                                   (forbidden, "limitPerKey", "partitionRateWindow")):
-            worker = self.worker(via=proxy, queues={self.queue: {level: SLIDING}},
+        for level, text in (("limit", "rateWindow"), ("limitPerKey", "partitionRateWindow")):
+            worker = self.worker(via=forbidden, queues={self.queue: {level: SLIDING}},
                                  stderr=subprocess.DEVNULL)
             self.assertEqual(worker.exit_status(), 1)
             self.events.wait_for_log(text)
-
-    def test_a_worker_warns_if_the_broker_has_no_weights(self) -> None:
-        older = self.proxy()
-        older.announce("workflows", "limits")
-        worker = self.limited_worker(via=older, weights={"a": 4},
-                                     limit={"rate": "9/s", "window": "bucket"})
-        self.events.wait_for_log(f"weights of queue {self.queue}: the broker is too old")
-        worker.send([call(0, "a")])
-        self.assert_each_ran_once([0])
-        self.assertNotRegex(str(older.bodies("configure")), "weights|Window")
 
 
 class OrderedKeys(Keyed):
@@ -265,12 +247,12 @@ class OrderedKeys(Keyed):
         self.assertEqual(self.events.numbers("start"), [0, 0, 1, 2])
         self.assertTrue(self.limits()["keyed"])
 
-    def test_an_existing_queue_gets_individual_acks_which_an_older_worker_keeps(self) -> None:
-        older = {"queue": self.queue, "mode": "declare", "options": {"ordering": "partition"}}
-        self.assertEqual(self.broker.call("configure", older)["options"]["ackMode"], "cumulative")
+    def test_an_existing_queue_gets_individual_acks_which_a_producer_keeps(self) -> None:
+        once = {"queue": self.queue, "mode": "declare", "options": {"ordering": "partition"}}
+        self.assertEqual(self.broker.call("configure", once)["options"]["ackMode"], "cumulative")
         self.limited_worker(ordering="partition", limit={"running": 8})
         self.events.wait_for_log("consuming queue")
-        self.assertEqual(self.broker.call("configure", older)["options"]["ackMode"], "individual")
+        self.assertEqual(self.broker.call("configure", once)["options"]["ackMode"], "individual")
 
     def test_no_job_of_another_key_starts_after_the_queue_is_throttled(self) -> None:
         self.driver(queues={self.queue: {"ordering": "partition"}}).send(

@@ -11,15 +11,11 @@ class Warnings(Scenario):
         return [each["text"] for each in self.events.find("log", warning=True, pid=driver.pid)
                 if text in each["text"]]
 
-    def test_a_tenant_that_the_broker_ignores(self):
-        named = self.worker(tenant=str(uuid.uuid4()), appOptions={"strict": True})
-        default = self.driver(tenant="00000000-0000-0000-0000-000000000001")
-        named.send(calls([0]))
-        default.send(calls([1]))
-        self.assert_each_ran_once([0, 1])
-        [warning] = self.warnings("tenant", named)
-        self.assertIn("existing jobs stay there", warning)
-        self.assertEqual(self.warnings("tenant", default), [])
+    def test_another_tenant_is_rejected_without_tenancy(self):
+        [rejected] = self.driver(tenant=str(uuid.uuid4())).send(calls([0]))
+        self.assertIn("tenancy.header is off", rejected["text"])
+        self.worker(tenant="00000000-0000-0000-0000-000000000001").send(calls([1]))
+        self.assert_each_ran_once([1])
 
     def test_a_key_on_a_queue_that_is_not_keyed(self):
         for options, count in ({}, 1), ({"keyed": True}, 0), (None, 0):

@@ -124,16 +124,6 @@ class QueueObjects(Scenario):
         self.assertCountEqual([job["args"] for job in self.control(driver, "jobs", withArgs=True)],
                               [{"n": 0}, {"n": 1}, {"n": 2}])
 
-    def test_an_older_broker_counts_the_backlog_and_removes_nothing(self) -> None:
-        driver = self.driver(via=(older := self.proxy()))
-        older.announce("workflows")
-        driver.send(calls([0]))
-        outcome = driver.call(queueObject=self.queue, method="removeWaiting")
-        self.assertIn("too old", outcome["text"])
-        older.inject("resources", [(404, {}, {"error": "not found", "code": "no_such_route"})])
-        counts = self.control(driver, "counts")
-        self.assertEqual((counts["waiting"], counts.get("dead")), (1, None))
-
     def test_a_queue_object_declares_nothing(self):
         operator = self.driver(tasks=[])
         for method in ("pause", "counts", "purge", "counts"):

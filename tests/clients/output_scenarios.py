@@ -198,16 +198,6 @@ class Faults(OutputScenario):
             self.assertIn("values cannot be stored", job["lastError"])
         self.assertEqual(self.broker.steps(self.queue, "j")["steps"], [])
 
-    def test_an_older_broker_is_named(self):
-        self.link.announce(*set(self.broker.call("capabilities")["features"]) - {"output"})
-        self.start()
-        self.assertEqual(self.run_job("talk", lines=1)["state"], "completed")
-        self.assertIn("too old", self.run_job("talk", values=1)["lastError"])
-        self.follow("j", via=self.link)
-        self.assertIn("too old", self.events.wait("read")[0]["error"])
-        self.assertEqual(self.log().count("no log is stored"), 1)
-        self.assertEqual(self.link.bodies("output"), [])
-
     def test_readers_share_a_poll_and_end_however_their_jobs_do(self):
         jobs = ["cancelled", "deleted", *map(str, range(20))]
         for job in jobs:

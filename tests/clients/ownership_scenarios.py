@@ -7,7 +7,7 @@ from harness.programs import (
     DAY, attempt, bug, children, first, hold, invoke, mark, nap, race, receive, sleep, step,
     together, version, wait,
 )
-from harness.scenario import LANGUAGE, released_libraries
+from harness.scenario import LANGUAGE, PREVIOUS
 from support.runner import slow
 
 DECLINED = step("charge", "permanent")
@@ -462,7 +462,6 @@ class Deploys(Parent):
 class ReleasedHistories(LateParent):
     def setUp(self) -> None:
         super().setUp()
-        released_libraries("0.5.0")
         self.own_app().settings["appOptions"] = {"guessRaces": False}
         self.app.start()
 
@@ -478,7 +477,7 @@ class ReleasedHistories(LateParent):
         self.assertEqual(flow.effects(), ["receipt", "charge"])
 
     def test_other_races_end_as_they_do_with_the_release_that_began_them(self) -> None:
-        for release in ("0.4.0", "0.5.0"):
+        for release in ("0.4.0", "0.5.0", "0.6.0", "0.7.0"):
             self.assertEqual(self.finish_races(release, None), self.finish_races(release, release))
 
     def finish_races(self, release: str, successor: str | None) -> list[object]:
@@ -508,7 +507,7 @@ class ReleasedHistories(LateParent):
         worker.stop()
         return endings
 
-    def test_0_5_0_keeps_the_winner_of_a_late_race(self) -> None:
+    def test_the_previous_release_keeps_the_winner_of_a_late_race(self) -> None:
         for ending in ("value", "declined"):
             self.prefix, new = uuid.uuid4().hex, self.app.work()
             work = [self.late(), step("receipt"), self.pay("next", step("charge"))]
@@ -516,7 +515,7 @@ class ReleasedHistories(LateParent):
             flow = self.submit(attempt([racing]), nap(), WALLET)
             self.complete_late(flow).suspended("nap")
             new.stop()
-            old = self.app.work(released="0.5.0")
+            old = self.app.work(released=PREVIOUS)
             flow.wake().result()
             old.stop()
             self.assertEqual(flow.effects(), ["confirm", "receipt", "wallet"])

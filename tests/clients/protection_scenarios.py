@@ -20,7 +20,7 @@ class JobIds(Scenario):
     def poll_as_a_group(self) -> None:
         self.broker.call(f"pop/queue/{self.escaped_queue}?consumerGroup=audit&wait=false")
 
-    def test_each_way_of_enqueueing_rejects_one_that_a_groups_queue_would_ignore(self) -> None:
+    def test_each_way_of_enqueueing_rejects_one_that_a_groups_queue_cannot_track(self) -> None:
         self.poll_as_a_group()
         worker = self.worker(middleware=True, declare={"other": {"queue": self.queue}},
                              tasks=[self.queue + "-source", self.queue])
@@ -35,19 +35,17 @@ class JobIds(Scenario):
         self.assertEqual(["ackMode" in each.get("text", "") for each in results], [True] * 7)
         emitted = {"queue": self.queue, "payload": 1, "headers": {"jobId": "order-7"}}
         worker.send([{"args": {"n": 0, "emits": [emitted]}}])
-        self.events.wait_for_log("would ignore the job id")
+        self.events.wait_for_log("cannot track a job")
         self.assertEqual(
             (self.broker.call(f"resources/queues/{self.escaped_queue}")["partitions"],
              self.broker.timers(self.queue), self.broker.options(self.queue)["ackMode"]),
             ([], [], "cumulative"))
 
-    def test_a_running_producer_notices_a_new_group_and_then_the_new_ack_mode(self) -> None:
+    def test_a_running_producer_notices_the_new_ack_mode(self) -> None:
         self.create_queue(ordering="partition")
         producer = self.driver()
-        self.assertNotIn("error", producer.send(calls([0], jobId="a"))[0])
-        self.poll_as_a_group()
-        results = producer.send(calls([1]) + calls([2], jobId="b") + calls([3]))
-        self.assertEqual([each.get("error") for each in results], [None, "QueenError", None])
+        results = producer.send(calls([0, 1]) + calls([2], jobId="b") + calls([3]))
+        self.assertEqual([each.get("error") for each in results], [None, None, "QueenError", None])
         self.worker(queues={self.queue: {"ordering": "partition", "ackMode": "individual"}})
         self.assertEqual([each["n"] for each in self.events.wait("end", 3)], [0, 1, 3])
         results = producer.send(calls([4, 5], jobId="b", delayMs=HOUR))
@@ -82,7 +80,7 @@ class Warnings(Scenario):
                                  ("switched encryption off", "encryptionEnabled=true"),
                                  ("leaseTime was 300 and is now 30", "retentionEnabled=false")]:
             [line] = self.lines(change)
-            self.assertRegex(line, f"`queenctl configure .* {argument} .*--merge`")
+            self.assertRegex(line, f"`queenctl queues configure .* {argument}[ `]")
 
     def test_the_limit_with_which_a_producer_creates_a_queue_is_not_an_operators(self) -> None:
         self.driver(queues={self.queue: {"limit": {"running": 4}}}).send(calls([0]))

@@ -4,6 +4,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from dataclasses import FrozenInstanceError, replace
 from pathlib import Path
 
 import psycopg
@@ -106,7 +107,8 @@ class CommandLine(Scenario):
     def test_wrong_arguments_are_reported_without_a_traceback(self):
         for arguments, status, text in [(["tasks:missing"], 2, "has no App named missing"),
                                         (["missing:app"], 2, "cannot find module missing"),
-                                        (["tasks", "--concurrency", "0"], 1, "must be positive")]:
+                                        (["tasks", "--concurrency", "0"], 1, "must be positive"),
+                                        (["tasks", "--conc", "1"], 2, "unrecognized arguments")]:
             result = self.run_worker(*arguments)
             self.assertEqual(result.returncode, status, result.stderr)
             self.assertIn(text, result.stderr)
@@ -145,6 +147,21 @@ class BlockingCalls(Scenario):
         first, second = task.enqueue_many(steps(range(2)))
         first.cancel()
         self.assertEqual([first.status().state, second.status().state], ["cancelled", "waiting"])
+
+    def test_counts_and_removals_are_frozen_and_compare_all_their_fields(self) -> None:
+        app = App(self.broker.url)
+        self.addCleanup(app.close)
+        task = app.task(queue=self.queue, name="step", remote=True)(lambda n: None)
+        queue = app.queues[self.queue]
+        empty = queue.counts()
+        task.options(delay=3600).enqueue(0)
+        self.assertNotEqual(queue.counts(), empty)
+        self.assertEqual(queue.counts(), replace(empty, scheduled=1))
+        removal = queue.remove_matching(task="step", unfinished=True)
+        self.assertEqual((removal.removed, removal.states["scheduled"]), (1, 1))
+        self.assertNotEqual(removal, replace(removal, states={}))
+        for result in (empty, removal):
+            self.assertRaises(FrozenInstanceError, setattr, result, "removed", 7)
 
     def test_a_transaction_may_have_any_row_factory_or_a_pipeline(self):
         with psycopg.connect(**self.broker.database, row_factory=psycopg.rows.dict_row) as db:

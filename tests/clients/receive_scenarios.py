@@ -78,20 +78,6 @@ class AtMostOnce(FlowScenario):
         self.assertIn("at most once", flow.error())
 
 
-class OlderBrokers(FlowScenario):
-    def test_a_task_uses_what_its_broker_has_and_names_what_it_lacks(self) -> None:
-        for features in ([], ["workflows"]):
-            del self.own_app().tasks["workflow"]
-            (proxy := self.app.proxy()).announce(*features)
-            self.app.work(proxy)
-            flow = self.submit(step("a", "declined", retries=1), sleep("past", until=0),
-                               children("none", 0), children("rows", 1), wait("go"), task="task")
-            flow.signal("go", 1)
-            self.assertEqual(flow.result(), ["a#2", None, [0, 0, 0], [1, 1, 0], 1])
-            for newer in (receive("r", "t"), invoke("i", options={"timeoutMs": DAY})):
-                self.assertIn("too old", self.submit(newer, task="task").error())
-
-
 class Years(FlowScenario):
     captured = True
 

@@ -1,15 +1,9 @@
-"""Steps when workers end, requests fail, or two versions of a library share a queue."""
-import itertools
+"""Steps when workers end or requests fail."""
 import re
-import subprocess
 
 from harness.flows import Flow, FlowScenario, also
-from harness.programs import (
-    attempt, bug, children, collect, hold, nest, progress, race, receive, sleep, step, together,
-    version, wait,
-)
-from harness.scenario import only, released_libraries
-from support.runner import slow
+from harness.programs import attempt, bug, children, hold, progress, sleep, step, together, wait
+from harness.scenario import only
 
 
 @also(plain=True)
@@ -27,18 +21,6 @@ class Interruptions(FlowScenario):
         self.assertEqual(flow.suspended("go")["progress"], 1)
         flow.signal("go", 7)
         self.assertEqual(flow.result(), ["first#1", None, [2, 1, 1], None, "second#1", 7, None])
-
-    def test_a_task_that_no_longer_saves_failures_repeats_those_that_it_has_saved(self) -> None:
-        task = {**self.own_app().tasks["task"], "retries": 0}
-        flow = self.submit(collect(step("a", "declined"), step("b", "declined"), step("c")),
-                           task="task")
-        worker = self.app.work(declare={"task": task})
-        flow.error()
-        worker.stop()
-        self.app.work(declare={"task": {**task, "saveFailures": False}})
-        flow.call("retry")
-        flow.result()
-        self.assertEqual(flow.effects(), [*"abcab"])
 
     def test_a_shutdown_is_not_saved_as_a_failure(self):
         flow = self.own_app().submit(attempt([step("card", "halt")], [step("wallet")]))
@@ -96,97 +78,3 @@ class Requests(FlowScenario):
         flows = [Flow(app, each["job"]) for each in app.events.wait("returned", 4)[:4]]
         self.assertEqual(len({flow.id for flow in flows}), 4)
         self.assertEqual({flow.finished("completed")["progress"] for flow in flows}, {1, 2})
-
-    def test_a_workflow_refuses_a_broker_without_the_feature(self):
-        proxy = self.own_app().proxy()
-        proxy.inject("capabilities", itertools.repeat((200, {}, {"features": []})))
-        flow = self.submit(step("a"))
-        worker = self.app.start(proxy, stderr=subprocess.PIPE, work={})
-        self.assertEqual(worker.exit_status(), 1)
-        self.assertIn("workflows", worker.process.stderr.read())
-        self.assertEqual(flow.effects(), [])
-
-
-class RollingDeploy(FlowScenario):
-    """The library of 0.1.0 declares `workflow` as a tracked task."""
-
-    def setUp(self):
-        released_libraries("0.1.0")
-        self.own_app().start()
-
-    def work_released(self):
-        tasks = {**self.app.tasks, "workflow": self.app.tasks["task"]}
-        return self.app.work(released="0.1.0", declare=tasks, graceMs=0)
-
-    def test_the_released_library_runs_no_step_of_a_job_with_a_saved_failure(self):
-        flow = self.submit(attempt([step("card", "declined")], [step("wallet")]), wait("go"),
-                           step("ship"))
-        new = self.app.work()
-        flow.suspended("go")
-        new.stop()
-        flow.signal("go")
-        old = self.work_released()
-        flow.wait("ended", pid=old.pid)
-        old.stop()
-        self.assertEqual(flow.effects(), ["card", "wallet"])
-        self.app.work()
-        flow.result()
-        self.assertEqual(flow.effects(), ["card", "wallet", "ship"])
-
-    def test_a_job_that_the_released_library_suspended_resumes(self):
-        programs = {
-            "signal": [step("a"), wait("go"), step("b")],
-            "sleep": [step("a"), sleep("go", 3_600_000), step("b")],
-            "empty fan-out": [step("a"), children("none", 0), wait("go"), step("b")],
-            "finished fan-out": [step("a"), children("rows", 2), wait("go"), step("b")],
-            "timeout": [step("a"), attempt([wait("never", 1)]), wait("go"), step("b")],
-        }
-        flows = [*self.app.submit_all(list(programs.values())),
-                 *self.app.submit_all(list(programs.values()), "task")]
-        parent = self.submit(children("rows", 1, task="task", program=[wait("go")],
-                                      childOptions={0: {"jobId": "child"}}))
-        old = self.work_released()
-        child = Flow(self.app, "child")
-        child.wait("began")
-        for flow in [*flows, child]:
-            flow.suspended("go")
-        parent.suspended("rows")
-        old.stop()
-        self.app.work()
-        for flow in [*flows, child]:
-            flow.signal("go", 1)
-        self.assertEqual([flow.result()[1:-1] for flow in flows], 2 * [
-            [1], [None], [[0, 0, 0], 1], [[2, 2, 0], 1], [["caught", "StepTimeoutError", []], 1]])
-        self.assertEqual([flow.effects() for flow in flows], [["a", "b"]] * 10)
-        self.assertEqual(parent.result(), [[1, 1, 0]])
-        self.assertEqual([len(flow.find("row")) for flow in flows], [0, 0, 0, 2, 0] * 2)
-
-
-@slow
-class RollingDeployOfWorkflows(FlowScenario):
-    def test_0_2_0_skips_jobs_with_new_records_and_the_jobs_that_it_suspends_resume(self) -> None:
-        released_libraries("0.2.0")
-        unstorable, received = self.own_app().submit_all([
-            [step("card", "unstorable")],
-            [version([receive("r", "topic"), wait("go")], []), step("ship")]])
-        new = self.app.work()
-        received.call("send", "topic", 1)
-        received.suspended("go")
-        unstorable.error()
-        new.stop()
-        received.open("deployed")  # the older worker has code without the receive
-        received.signal("go")
-        unstorable.call("retry")
-        older = self.submit(attempt([step("card", "declined")], [nest("pay", step("wallet"))]),
-                            race([wait("never")], [children("rows", 1)]), wait("go"), step("ship"))
-        old = self.app.work(proxy := self.app.proxy(), released="0.2.0", graceMs=0)
-        older.wait("reached", name="go")
-        older.suspended()
-        for flow in (unstorable, received):  # a second read shows that an attempt has ended
-            self.app.until(lambda: sum(f"{flow.id}/steps" in each for each in proxy.paths) > 1)
-        old.stop()
-        self.assertEqual((unstorable.effects(), received.effects()), (["card"], []))
-        self.app.work()
-        older.signal("go")
-        older.result()
-        self.assertEqual(older.effects(), ["card", "wallet", "ship"])

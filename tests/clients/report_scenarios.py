@@ -60,12 +60,3 @@ class Reports(Scenario):
         worker.send([{"args": {"n": 1}}])
         self.assert_each_ran_once([1])
         worker.stop()
-
-    def test_a_broker_without_the_feature_gets_no_report(self):
-        proxy = self.proxy()
-        proxy.inject("capabilities", itertools.repeat((200, {}, {"features": []})))
-        worker = self.worker(via=proxy)
-        worker.send([{"args": {"n": 1}}])
-        self.events.wait("end")
-        worker.stop()
-        self.assertEqual(proxy.bodies("workers"), [])

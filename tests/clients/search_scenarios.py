@@ -3,7 +3,7 @@ from typing import Any
 
 from harness.flows import FlowScenario, also
 from harness.programs import HOUR, step, wait
-from harness.scenario import Scenario, calls, steps
+from harness.scenario import Scenario, steps
 from support.waiting import eventually
 
 
@@ -90,17 +90,6 @@ class WorkflowSearch(FlowScenario):
                          (1, 1, 1))
         flow.wait("compensated")
         self.assertEqual(flow.status()["state"], "cancelled")
-
-
-class OlderSearch(Scenario):
-    def test_an_older_broker_removes_only_waiting_jobs(self) -> None:
-        driver = self.driver(via=(older := self.proxy()))
-        older.announce("workflows", "jobSearch")
-        driver.send(calls([0]))
-        removal = {"queueObject": self.queue, "method": "removeMatching", "args": {"n": 0}}
-        self.assertIn("too old for removing unfinished jobs",
-                      driver.call(**removal, unfinished=True)["text"])
-        self.assertEqual(driver.call(**removal, unfinished=False)["value"]["removed"], 1)
 
 
 class Replicas(Scenario):

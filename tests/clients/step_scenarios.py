@@ -6,7 +6,7 @@ from harness.programs import (
     DAY, HOUR, attempt, bug, children, choose, collect, hold, limit, loop, mark, nap, nest,
     progress, race, sleep, step, together, version, wait,
 )
-from harness.scenario import only
+from harness.scenario import LANGUAGE, only
 from support.runner import slow
 
 MIB = 2**20
@@ -60,13 +60,12 @@ class Failures(FlowScenario):
         flow.result()
         self.assertEqual(flow.effects(), ["hotel", "flight", "undo hotel", "flight"])
 
-    def test_an_option_repeats_all_caught_failures_and_the_error_without_it_names_it(self) -> None:
+    def test_a_task_dies_if_its_error_does_not_wrap_the_caught_failures(self) -> None:
         notify = collect(*(step(name, "declined") for name in "abcde"), step("f"))
-        self.assertRegex(self.submit(notify, task="task").error(),
-                         "(?s)some failed.*(save_failures=False|saveFailures: false)")
-        flow = self.submit(notify, task="repeating")
-        flow.result()
-        self.assertEqual(("".join(flow.effects()), len(flow.find("began"))), ("abcdefabcde", 2))
+        flow = self.submit(notify, task="task")
+        self.assertIn("some failed", flow.error())
+        # In TypeScript, each retry forgets the last failure that the attempt has replayed.
+        self.assertEqual("".join(flow.effects()), "abcdef" if LANGUAGE == "python" else "abcdefed")
 
     def test_a_task_forgets_all_the_failures_that_its_error_wraps_and_no_other(self) -> None:
         pay = attempt([step("card", "declined")], [step("wallet")])

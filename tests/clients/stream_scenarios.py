@@ -220,12 +220,6 @@ class Seeking(StreamScenario):
                              **{"async": True})
         self.check_offsets(driver, lambda: driver.capture("run"))
 
-    def test_an_older_broker_is_not_asked_for_an_offset(self):
-        proxy = self.proxy()
-        proxy.inject("capabilities", itertools.repeat((200, {}, {"features": ["groups"]})))
-        self.assertIn("the broker is too old for seeking to an offset",
-                      self.call(self.driver(via=proxy), partition="a", offset=0)["text"])
-
     def test_a_start_does_not_skip_a_partition_that_is_newer_than_a_seek(self):
         self.broker.push(self.queue, [{"n": 0}], "old")
         self.assertNotIn("error", self.call(self.driver(), "seek", to="new"))

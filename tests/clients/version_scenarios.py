@@ -1,4 +1,4 @@
-"""Options and schedules follow the workers that are running."""
+"""A library checks its broker's version, and options and schedules follow the live workers."""
 import itertools
 import os
 import random
@@ -11,11 +11,16 @@ from typing import Any
 from unittest import mock
 
 from harness.broker import KEY, Broker
-from harness.scenario import Driver, Scenario, released_libraries, steps
+from harness.proxy import Proxy
+from harness.scenario import PREVIOUS, Driver, Scenario, calls, released_libraries, steps
+from queen_broker import __version__
 from support.runner import slow
 from support.tokens import SECRET, token
 from support.waiting import eventually
 
+MAJOR, MINOR, PATCH = map(int, __version__.split("."))
+TOO_LOW = f"{MAJOR}.{MINOR - 1}.{PATCH + 1}" if MINOR else f"{MAJOR - 1}.99.0"
+NO_ROUTE = (404, {}, {"error": "not found", "code": "no_such_route"})
 QUICK = {"QUEEN_SCHEDULE_RETENTION": "2"}
 LIMITS = [{"running": 20, "rate": "9/s"}, {"running": 2}, {"rate": "5/s"}]
 RELEASED_WORKER = """
@@ -32,6 +37,93 @@ app.work(drain=True)
 
 def cron(version: int) -> str:
     return f"{version} 0 29 2 *"
+
+
+class BrokerVersion(Scenario):
+    def posing_as(self, version: str | None) -> Proxy:
+        """A proxy that reports this version, or that lacks the route."""
+        proxy = self.proxy()
+        capabilities = (200, {}, self.broker.call("capabilities") | {"version": version})
+        proxy.inject("capabilities", itertools.repeat(capabilities if version else NO_ROUTE))
+        return proxy
+
+    def refusal(self, proxy: Proxy, version: str | None) -> str:
+        finding = f"has version {version}" if version else "does not report its version"
+        return (f"queen-broker {__version__} needs a broker of version {MAJOR}.{MINOR} or later, "
+                f"but {proxy.url} {finding}; upgrade the brokers first")
+
+    def routes(self, proxy: Proxy) -> list[str]:
+        return [route for route, _ in proxy.requests]
+
+    def assert_one_check_came_first(self, proxy: Proxy) -> None:
+        routes = self.routes(proxy)
+        self.assertEqual((routes[0], routes.count("capabilities")), ("capabilities", 1), routes)
+
+    def test_concurrent_first_calls_and_later_ones_share_one_check(self) -> None:
+        driver = self.driver(via=(proxy := self.proxy()), track=True)
+        driver.send([*calls(range(20)), {"queue": f"{self.queue} other", "payload": 1}])
+        driver.send(calls([20], jobId="j"))
+        self.assertEqual(driver.state("j"), "waiting")
+        self.assertEqual(self.broker.depth(self.queue), (21, 0))
+        self.assert_one_check_came_first(proxy)
+
+    def test_a_worker_that_runs_and_enqueues_jobs_checks_once(self) -> None:
+        self.create_queue(leaseTime=3)
+        self.broker.enqueue(self.queue, steps([0], gate="go"))
+        worker = self.worker(via=(proxy := self.proxy()), onFailure=True,
+                             schedules=[{"name": "bill", "args": {"n": 0}, "cron": cron(0)}])
+        worker.send(calls(range(1, 20)))
+        eventually(lambda: "lease" in self.routes(proxy))
+        worker.open("go")
+        self.assert_each_ran_once(range(20))
+        worker.stop()
+        self.assert_one_check_came_first(proxy)
+
+    def test_a_call_fails_before_it_sends_anything_else(self) -> None:
+        for version in TOO_LOW, None:
+            with self.subTest(version):
+                driver = self.driver(via=(proxy := self.posing_as(version)))
+                outcomes = [*driver.send([*calls(range(3)), {"queue": self.queue, "payload": 1}]),
+                            driver.job("status", "j"),
+                            driver.call(queueObject=self.queue, method="purge")]
+                self.assertEqual([each.get("text") for each in outcomes],
+                                 [self.refusal(proxy, version)] * 6)
+                self.assertEqual(set(self.routes(proxy)), {"capabilities"})
+
+    def test_a_worker_ends_with_that_one_error(self) -> None:
+        for version in TOO_LOW, None:
+            with self.subTest(version):
+                proxy = self.posing_as(version)
+                worker = self.worker(via=proxy, tasks=[self.queue, f"{self.queue} other"],
+                                     defaultLog=True, stderr=subprocess.PIPE)
+                self.assertEqual(worker.exit_status(), 1)
+                output = worker.process.stderr.read()
+                self.assertEqual(output.count(self.refusal(proxy, version)), 1, output)
+                self.assertEqual(set(self.routes(proxy)), {"capabilities"})
+
+    def test_a_failed_check_is_not_remembered(self) -> None:
+        driver = self.driver(via=(proxy := self.posing_as(TOO_LOW)))
+        self.assertEqual(driver.send(calls([0]))[0].get("text"), self.refusal(proxy, TOO_LOW))
+        proxy.inject("capabilities", [])
+        self.assertNotIn("error", driver.send(calls([1]))[0])
+        self.assertEqual([each["data"]["args"] for each in self.broker.take(self.queue)],
+                         steps([1]))
+
+    def test_any_patch_and_every_later_version_are_accepted(self) -> None:
+        # As text, the third would come before the library's own version.
+        for version in (f"{MAJOR}.{MINOR}.0", f"{MAJOR}.{MINOR + 1}.0",
+                        f"{MAJOR}.{10 ** len(str(MINOR))}.0", f"{MAJOR + 1}.0.0"):
+            with self.subTest(version):
+                driver = self.driver(via=(proxy := self.posing_as(version)))
+                self.assertNotIn("error", driver.send(calls([0]))[0])
+                self.assert_one_check_came_first(proxy)
+
+    def test_an_enqueue_in_a_transaction_works_while_no_broker_responds(self) -> None:
+        (proxy := self.proxy()).is_down = True
+        [sent] = self.driver(via=proxy).send(calls([0]), database=self.broker.database, commit=True)
+        self.assertNotIn("error", sent)
+        self.assertEqual([each["transactionId"] for each in self.broker.take(self.queue)],
+                         [sent["id"]])
 
 
 class Versions(Scenario):
@@ -70,25 +162,22 @@ class Versions(Scenario):
     @slow
     def test_three_versions_beside_the_previous_release(self) -> None:
         previous = runpy.run_path(str(Path(__file__).parents[1] / "packaging/previous.py"))
-        # A worker of 0.3.0 sends no id, and does not report that it has stopped.
-        libraries = [released_libraries(version) / "python/src"
-                     for version in ("0.3.0", "0.4.0", "0.5.0", "0.6.0")]
+        library = released_libraries(PREVIOUS) / "python/src"
         with mock.patch.dict(os.environ, QUEEND=previous["broker"]()):
             old = self.broker = Broker(KEY)
         self.addCleanup(old.close)
-        first = self.start(0, env=QUICK)  # the current library, before the database is upgraded
+        first = self.start(0, env=QUICK, released=PREVIOUS)  # before the database is upgraded
         eventually(lambda: self.counts(0))
         first.stop()
         before = old.options(self.queue)
         self.broker = self.second_broker(KEY)
         self.assertLessEqual(before.items(), self.broker.options(self.queue).items())
 
-        workers = itertools.cycle(itertools.product(libraries, [self.broker.url, old.url]))
+        urls = itertools.cycle([self.broker.url, old.url])
 
         def run_released_worker() -> None:
-            library, url = next(workers)
-            subprocess.run([sys.executable, "-c", RELEASED_WORKER, url, self.queue], check=True,
-                           env={**os.environ, **QUICK, "PYTHONPATH": str(library)})
+            subprocess.run([sys.executable, "-c", RELEASED_WORKER, next(urls), self.queue],
+                           check=True, env={**os.environ, **QUICK, "PYTHONPATH": str(library)})
 
         self.deploy_at_random(8, old, run_released_worker)
         self.assertEqual(old.ignored_fields(), [])
@@ -125,18 +214,10 @@ class Versions(Scenario):
         self.assert_each_ran_once([0])
         worker.stop()
 
-    def test_a_worker_starts_while_one_broker_does_not_take_its_id(self) -> None:
-        proxy = self.proxy()
-        error = {"error": "nothing was changed: unknown field worker", "code": "bad_request"}
-        proxy.inject("declarations", itertools.repeat(
-            lambda body: (400, {}, error) if b'"worker"' in body else None))
-        self.assertEqual(self.start(0, via=proxy, work={"drain": True}).exit_status(), 0)
-        self.assertTrue(self.counts(0))
-
     def test_a_worker_logs_a_value_that_stays_with_its_command(self) -> None:
         for queues in {self.queue: {"limit": {"rate": "1/m"}}}, {}:
             self.assertEqual(self.worker(queues=queues, work={"drain": True}).exit_status(), 0)
-        self.events.wait_for_log(f"`queenctl configure '{self.queue}' rate= --merge`")
+        self.events.wait_for_log(f"`queenctl queues configure '{self.queue}' rate=`")
 
     @slow
     def test_the_time_in_which_the_broker_is_down_is_not_silence(self) -> None:

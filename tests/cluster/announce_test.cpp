@@ -196,7 +196,7 @@ TEST_F(Announced, AReplayedLetterWakesAPopOnAnotherBroker) {
     const std::string id(document->root()["messages"].at(0)["id"].string());
 
     Parked parked;
-    const auto said = a().http.post("/api/v1/dlq/" + id + "/replay", "");
+    const auto said = a().http.post("/api/v1/dlq/" + id + "/replay", R"({"toGroup":false})");
     ASSERT_EQ(said.status, 200) << said.body;
     parked.each_gets(ElementsAre("dlq:" + id), "stored");
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { Broker } from '../support/broker.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
-import { Api, HOUR_MS, MARKUP, path, range } from './support.mjs';
+import { Api, HOUR_MS, MARKUP, path, range, waitFor } from './support.mjs';
 
 describe('controls in the console', () => {
   let api, browser, page, tab;
@@ -27,7 +27,12 @@ describe('controls in the console', () => {
 
   it('shows where a value comes from, and resets an override', async () => {
     const queue = 'layers';
-    await api.post('declarations', { queue, defaults: { ordering: 'none' }, options: { maxRunning: 20 } });
+    await api.post('declarations', {
+      queue,
+      worker: crypto.randomUUID(),
+      defaults: { ordering: 'none' },
+      options: { maxRunning: 20 },
+    });
     await api.post('configure', { queue, mode: 'merge', options: { maxRunning: 1 } });
     await tab.open('queue', { queue, tab: 'settings' });
     const card = tab.card('Where values come from');
@@ -100,7 +105,7 @@ describe('controls in the console', () => {
     const queue = 'orders';
     await api.unordered(queue);
     await api.push(queue, [1], { jobId: 'order-7', taskName: 'checkout' });
-    await api.steps((await api.pop(queue))[0], { op: 'wait', name: 'paid', timeoutMs: HOUR_MS });
+    await api.steps((await api.pop(queue))[0], waitFor('paid'));
     await tab.open('timers', { queue });
     await tab.sees('Suspended', tab.row('order-7'));
     await tab.button('Delete').click();

@@ -232,7 +232,7 @@ describe('incidents with real workers', () => {
       await tab.sees(`${queue('pdf')} 10 of 10`);
       await tab.sees(`${queue('sync')} 4 of 10`);
       await tab.sees('Lost', tab.row(queue('exports')));
-      assert.ok(shell('queenctl workers').includes(`${queue('pdf')} (10/10)`));
+      assert.ok(shell('queenctl workers list').includes(`${queue('pdf')} (10/10)`));
     });
 
     it(`${language}: lists a workflow that has only waited`, async () => {
@@ -240,7 +240,7 @@ describe('incidents with real workers', () => {
       await link('order', tab.card('Most failures first')).waitFor();
       assert.match((await numbers(tab.row('payment'))).join(), /^8 jobs,\d+ min( \d+ s)?$/);
       await tab.sees('4 jobs', tab.row('reminder'));
-      assert.match(shell(`queenctl task-stats ${queue('orders')}`), /order +8 +signal +payment/);
+      assert.match(shell(`queenctl tasks stats ${queue('orders')}`), /order +8 +signal +payment/);
     });
 
     it(`${language}: shows the throttled customer`, async () => {

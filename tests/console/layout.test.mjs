@@ -5,7 +5,7 @@ import { Broker } from '../support/broker.mjs';
 import { eventually } from '../support/eventually.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { python } from './failures.mjs';
-import { Api, HOUR_MS, path, range } from './support.mjs';
+import { Api, HOUR_MS, path, range, waitFor } from './support.mjs';
 
 const LAPTOP = { width: 1440, height: 900 };
 const PHONE = { width: 390, height: 844 };
@@ -30,7 +30,7 @@ describe('the pages of a job and a queue', () => {
     await api.ack(first, { status: 'failed', delayMs: 0, error: python('TimeoutError: the bank did not respond') });
     const [second] = await api.pop(queue);
     skip(45);
-    await api.steps(second, save('charge', 41_000, 'ch_81'), { op: 'wait', name: 'approval', timeoutMs: HOUR_MS });
+    await api.steps(second, save('charge', 41_000, 'ch_81'), waitFor('approval'));
     skip(150);
     await api.post(path('jobs', queue, jobId, 'signals', 'approval'), { value: 'ann' });
     const parcels = range(2).map((n) => ({ queue: 'parcels', jobId: `${jobId}-parcel-${n}`, payload: n }));
@@ -224,10 +224,7 @@ describe('the pages of a job and a queue', () => {
     assert.equal(await page.getByText('Nothing is holding').count(), 0);
   });
 
-  it('offers alertAfterSeconds only if the broker reports it', async () => {
-    const json = await api.get('resources/queues/mail?limit=1');
-    delete json.options.alertAfterSeconds;
-    await page.route('**/queues/mail?limit=1', (route) => route.fulfill({ json }));
+  it('sends only the options that the user has changed', async () => {
     await page.route('**/configure', (route) => route.fulfill({ json: {} }));
     async function change(fields) {
       const [request] = await Promise.all([page.waitForRequest('**/configure'), tab.act('Change options', fields)]);
@@ -235,8 +232,6 @@ describe('the pages of a job and a queue', () => {
     }
     await tab.open('queue', { queue: 'mail', tab: 'settings' });
     assert.deepEqual(await change({ 'Retry limit': '9' }), { retryLimit: 9 });
-    assert.equal(await tab.fact('Alert after (s)').count(), 0);
-    json.options.alertAfterSeconds = 0;
     await tab.sees('Off', tab.fact('Alert after (s)'));
     assert.deepEqual(await change({ 'Alert after': '600' }), { alertAfterSeconds: 600 });
   });

@@ -4,7 +4,7 @@ import { after, afterEach, before, describe, it } from 'node:test';
 import { Broker } from '../support/broker.mjs';
 import { eventually } from '../support/eventually.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
-import { Api, HOUR_MS, MARKUP, path, range } from './support.mjs';
+import { Api, MARKUP, path, range, waitFor } from './support.mjs';
 
 const jobId = MARKUP;
 const STARTED = { event: 'attemptStarted', text: 'attempt started' };
@@ -90,7 +90,7 @@ describe('logs in the console', () => {
 
     const second = await take('flows', 'second');
     await second.log(STARTED, ended('began to wait', 3));
-    await api.steps(second, { op: 'wait', name: 'go', timeoutMs: HOUR_MS });
+    await api.steps(second, waitFor('go'));
     await api.post(path('jobs', 'flows', jobId, 'signals', 'go'), { value: 1 });
     const third = await take('flows', 'third');
     await third.log(STARTED, ...['parse', 'resize', 'upload'].map(stepStarted), stepEnded('resize'));

@@ -35,14 +35,6 @@ const FIRST = {
   'quiet hours': 'workers/schedules.html',
 };
 
-const MOVED = {
-  'ci.html': 'testing.html#test-with-a-real-broker',
-  'deploys.html#where-a-value-comes-from': 'options.html#where-a-value-comes-from',
-  'http.html': 'any-language.html#write-a-worker-without-a-library',
-  'retries.html': 'jobs.html#retry-with-backoff',
-  'retries.html#a-queues-options': 'options.html#a-queues-options',
-};
-
 describe('the manual', () => {
   const problems = [];
   let folder, site, browser, page;
@@ -99,14 +91,6 @@ describe('the manual', () => {
       if (words in FIRST) assert.equal(found[0], guide);
     });
   }
-
-  it('redirects the old addresses of merged pages', async () => {
-    for (const [old, current] of Object.entries(MOVED)) {
-      await page.goto(`${site}workers/${old}`, { waitUntil: 'commit' });
-      await page.locator(':target').waitFor();
-      assert.equal(page.url(), `${site}workers/${current}`);
-    }
-  });
 
   it('finds a route by its path', async () => {
     await page.goto(`${site}index.html`);

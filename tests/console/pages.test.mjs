@@ -79,7 +79,7 @@ describe('the console', () => {
     await tab.select('Settings');
     await tab.act('Change options', { 'Retry limit': '7' });
     await tab.sees('7', tab.card('Options'));
-    await tab.sees('Off', page.locator('dt:text("Time to live") + dd'));
+    await tab.sees('0', page.locator('dt:text("Time to live") + dd'));
     assert.equal(api.sql("select retry_limit, ttl is null from queen.queues where name = 'made'"), '7|t\n');
 
     await tab.act('Change options', { 'Dead letter queue': { label: 'Off' }, 'Retain consumed messages (s)': '60' });

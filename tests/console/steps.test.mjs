@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { Broker } from '../support/broker.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
-import { Api, HOUR_MS, MARKUP, path, range } from './support.mjs';
+import { Api, HOUR_MS, MARKUP, path, range, waitFor } from './support.mjs';
 
 /** Step names cannot have ASCII control characters, but they can change the direction of text. */
 const NAME = `${MARKUP}\u202e`;
@@ -36,7 +36,7 @@ describe('steps in the console', () => {
       fence,
       { op: 'save', name: `saved ${NAME}`, value },
       { op: 'progress', value: { rows: 7 } },
-      { op: 'wait', name: NAME, timeoutMs: HOUR_MS },
+      waitFor(NAME),
     );
     await tab.open('job', { queue, jobId });
     await tab.sees('Suspended', tab.fact('State'));
@@ -153,7 +153,7 @@ describe('steps in the console', () => {
     ]);
     await tab.act('Retry now', { [SHOWN]: true, 'dead children (1)': true });
     await tab.sees('The job forgot 1 step, and is due now.');
-    const { steps } = await api.get(`${path('jobs', queue, jobId, 'steps')}?version=2`);
+    const { steps } = await api.get(path('jobs', queue, jobId, 'steps'));
     assert.deepEqual(
       steps.map(({ name }) => name),
       ['hotel'],

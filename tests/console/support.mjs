@@ -137,3 +137,10 @@ export const HOUR_MS = 3_600_000;
 export const path = (...segments) => segments.map(encodeURIComponent).join('/');
 export const range = (length) => [...Array(length).keys()];
 export const payloads = (messages) => messages.map(({ data }) => data);
+
+/** The step operation that suspends a job until it gets the signal of this name. */
+export const waitFor = (name) => ({
+  op: 'await',
+  waits: [{ name, signals: [name], timeoutMs: HOUR_MS }],
+  suspend: true,
+});

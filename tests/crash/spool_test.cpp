@@ -165,10 +165,10 @@ TEST_F(SpoolCrashTest, AMessageSpooledForAnEncryptedQueueIsNeverStoredAsPlaintex
     for (const char* queue : queues) {
         EXPECT_THAT(api_->pop(queue, kLongPoll).body, HasSubstr(R"("data":1,)")) << queue;
     }
-    start(); // without the key, a consumer sees what is stored
+    start(); // without the key, only plaintext is delivered
     for (const std::string queue : queues) {
         EXPECT_THAT(api_->pop(queue, "consumerGroup=g").body,
-                    HasSubstr(queue == "plain" ? R"("data":1,)" : "authTag"))
+                    HasSubstr(queue == "plain" ? R"("data":1,)" : "undecryptable"))
             << queue;
     }
 }

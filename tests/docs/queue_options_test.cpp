@@ -18,11 +18,6 @@ void expect_range(const QueueOption& option, json::Value schema) {
 }
 
 void expect_default(const QueueOption& option, json::Value value) {
-    // A generated client may send a default, which would switch such an option on.
-    if (option.only_if_set) {
-        EXPECT_TRUE(value.is(json::Kind::missing));
-        return;
-    }
     switch (option.type) {
     case Type::integer:
         EXPECT_EQ(value.integer(), option.fallback);

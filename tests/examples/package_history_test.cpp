@@ -68,7 +68,7 @@ TEST(PackageHistory, EachGroupSeesEachLineOnceAndInOrder) {
     EXPECT_THAT(history.output, HasSubstr("pushed       1300 lines"));
     EXPECT_THAT(history.output, HasSubstr("every line once per group, in order per package"));
 
-    const auto queues = run("'" + prefix + "/bin/queenctl' --url " + url + " --json queues");
+    const auto queues = run("'" + prefix + "/bin/queenctl' --url " + url + " --json queues list");
     EXPECT_EQ(queues.status, 0) << queues.output;
     EXPECT_THAT(queues.output, HasSubstr("package-history"));
 }

@@ -186,7 +186,7 @@ class Alarms(Case):
         self.assert_has(queue.job(), stepFailures=4, waitsFor="charge")
         broker.post(queue.job_path() + "/retry")
         queue.take()
-        self.assertEqual(broker.get(queue.job_path() + "/steps", version=2)["pending"][0]["remainingMs"], 0)
+        self.assertEqual(queue.listing()["pending"][0]["remainingMs"], 0)
 
     def test_short_jobs_keep_one_slot_wanted(self) -> None:
         queue = Tasks(broker)

@@ -30,7 +30,7 @@ def wait(minutes: float) -> None:
     broker.get("/resources/conditions")  # stores the times of the last pops
     clock.advance(round(minutes * MINUTE))
     broker.post("/stats/refresh")
-    broker.sql("select queen.check_progress_v1() from generate_series(1, 8)")
+    broker.sql("select queen.check_progress_v2() from generate_series(1, 8)")
 
 
 def alerts(queue: Queue) -> list[Json]:

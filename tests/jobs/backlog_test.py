@@ -142,6 +142,7 @@ class Arrivals(Case):
                 self.assert_has(broker.call(method, queue.job_path())[1], error="Job not found: it is still staged")
         self.assertEqual(eventually(lambda: broker.call("GET", queue.job_path())[1].get("state")), "waiting")
 
-    def test_a_push_with_the_time_field_of_a_timer_is_warned(self) -> None:
-        Queue(broker).push(at="2999-01-01T00:00:00Z")
-        eventually(lambda: "unknown field items[].at is ignored; did you mean deliverAt?" in broker.log())
+    def test_a_push_with_the_time_field_of_a_timer_is_rejected(self) -> None:
+        status, reply = broker.call("POST", "/push", {"items": [Queue(broker).item(at="2999-01-01T00:00:00Z")]})
+        self.assertEqual(status, 400)
+        self.assertIn("unknown field items[].at; did you mean deliverAt?", reply["error"])

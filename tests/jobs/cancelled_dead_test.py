@@ -45,17 +45,7 @@ class Cancelled(Case):
             self.assertEqual(queue.state(), "dead")
             [reason] = column(queue.replay()["skipped"], "reason")
             self.assertRegex(reason, 'job "j" was cancelled.* retry this one job')
-            self.assertIn("only a retry of this one job", broker.ctl("job", queue.name, "j").stdout)
-
-    def test_a_broker_of_0_5_0_gets_a_result_that_it_knows(self) -> None:
-        queue = dead()
-        queue.cancel()
-        self.assertEqual(broker.sql(f"""
-            select m.result from queen.log_dlq l, queen.log_dlq_move_v4(
-                array[(l.id, 1, 0)::queen.replayed_frame],
-                array[jsonb_populate_record(null::queen.segment_v2, jsonb_build_object(
-                    'tenant', '00000000-0000-0000-0000-000000000001', 'queue', '{queue.name}'))], true, null) m
-            where l.queue_id = {queue.id}"""), "given_up")
+            self.assertIn("only a retry of this one job", broker.ctl("jobs", "show", queue.name, "j").stdout)
 
     def test_the_other_jobs_of_a_bulk_retry_run(self) -> None:
         queue = Queue(broker)

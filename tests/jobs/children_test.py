@@ -22,7 +22,7 @@ def family(*ids, **options):
     parent, children = Queue(broker), Queue(broker, **options)
     message = parent.start()
     create(message, [children.item(job) for job in ids])
-    assert broker.wait(message, "rows") == "suspended"
+    assert broker.join(message, "rows") == "suspended"
     return parent, children
 
 
@@ -67,8 +67,8 @@ class Children(Case):
         broker.ack(c, "dlq", error="broken")
         broker.ack(a, result=7)
         broker.ack(b, "failed")
-        self.assertEqual(broker.get(parent.job_path() + "/steps"), {
-            "steps": [], "waitsFor": "rows", "children": [{"name": "rows", "created": 3, "finished": 2}]})
+        self.assert_has(parent.listing(), steps=[], waitsFor="rows",
+                        children=[{"name": "rows", "created": 3, "finished": 2}])
         children.cancel("b")
         self.assert_wakes(parent, completed=1, dead=1, cancelled=1)
         page = listed(parent, limit=2)
@@ -132,7 +132,8 @@ class Children(Case):
             message = parent.start()
             create(message, [children.item()])
             end(children)
-            broker.wait(message, "rows")
+            if broker.join(message, "rows") == "saved":
+                broker.end_lease(message)
             self.assert_wakes(parent, **counts)
 
     def test_the_ack_of_a_child_does_not_lock_its_parent(self):
@@ -181,7 +182,7 @@ class Children(Case):
         message = queue.start("0")
         for depth in range(1, 11):
             create(message, [queue.item(str(depth))])
-            broker.wait(message, "rows")
+            broker.join(message, "rows")
             message = queue.take()
         self.assertIn("10 deep", create(message, [queue.item("11")])["error"])
         queue.cancel("0")
@@ -218,7 +219,7 @@ class Children(Case):
             message = parent.start()
             for first in 0, 550:
                 create(message, [children.item(None)] * 550, first=first)
-            broker.wait(message, "rows")
+            broker.join(message, "rows")
             if end == "purge":
                 children.purge()
                 self.assert_wakes(parent, removed=1100)
@@ -272,15 +273,18 @@ class RandomRun(Case):
                 if response["status"] != "saved" or disturbed():
                     return
                 first = response["created"]
-            broker.wait(message, "rows")
+            status = broker.join(message, "rows")
         elif depth == 0 and "approved" not in steps:
             signal = self.signals.submit(self.queue.signal, "approved", path, job)
-            broker.wait(message, "approved")
+            status = broker.wait(message, "approved")
             self.assertEqual(signal.result()[0], 200)
         elif depth == 1 and "nap" not in steps:
-            broker.wait(message, "nap", timeoutMs=chance.randrange(20))
+            status = broker.wait(message, "nap", timeoutMs=chance.randrange(20))
         else:
             broker.ack(message)
+            return
+        if status == "saved":  # the wait is over already, so the job keeps its lease
+            self.attempt(message, chance)
 
     def work(self, seed):
         chance = random.Random(seed)

@@ -104,8 +104,9 @@ class Queenctl(Case):
             with self.subTest(command):
                 self.assertIn("(default)", broker.ctl(*command).stdout)
                 self.assertIn("__QUEUE_MODE__", broker.ctl(*command, "--json").stdout)
-        for name in "why", "depth", "queue", "limits", "jobs", "failures", "messages", "task-stats":
+        for name in ("why", "queues depth", "queues show", "limits show", "jobs list", "failures", "messages list",
+                     "tasks stats"):
             with self.subTest(name):
-                result = broker.ctl(name, queue.name)
+                result = broker.ctl(*name.split(), queue.name)
                 self.assertEqual(result.returncode, 0, result.stderr)
                 self.assertNotRegex(result.stdout, "(?i)queue.mode")

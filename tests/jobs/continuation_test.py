@@ -26,7 +26,7 @@ class ContinuationCase(Case):
         self.held = self.queue.take()
 
     def listing(self):
-        return broker.get(self.queue.job_path() + "/steps", version=2, sagas="true")
+        return self.queue.listing()
 
     def send(self, message_id, topic="t"):
         return broker.call("POST", f"{self.queue.job_path()}/messages/{topic}", {"id": message_id, "value": message_id})

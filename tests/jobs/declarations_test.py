@@ -2,7 +2,7 @@
 import shlex
 import uuid
 
-from declared import DEFAULTS, MINUTE, RETENTION, Declared, Json
+from declared import DEFAULTS, MINUTE, RETENTION, Declared, Json, worker_of
 from harness import DAY, Queue
 from support.checked_broker import CheckedBroker
 from support.waiting import eventually
@@ -22,7 +22,7 @@ class Layers(Declared):
             declare({"encryptionEnabled": True, "retryLimit": 4})
             self.replace(retryLimit=1, ttl=60, maxRunning=3)
             response = self.replace(leaseTime=60)
-            self.assertEqual((response["reset"], response["unsetOptions"]), ({"retryLimit": 1, "ttl": 60}, ["ttl"]))
+            self.assertEqual((response["reset"], response["unsetOptions"]), ({"retryLimit": 1, "ttl": 60}, []))
             declare({"encryptionEnabled": True, "retryLimit": 4})
             self.assert_options(encryptionEnabled=True, retryLimit=4, leaseTime=60, retryDelay=5000, maxRunning=3)
             self.assert_has(response["optionSources"], leaseTime={"source": "operator", "resetsTo": 30},
@@ -31,11 +31,12 @@ class Layers(Declared):
     def test_queenctl_shows_the_layers_and_resets_an_option(self) -> None:
         self.declare({"maxRunning": 20, "encryptionEnabled": True})
         self.queue.configure(maxRunning=1, leaseTime=99)
-        self.assertRegex(broker.ctl("queue", self.queue.name).stdout,
+        self.assertRegex(broker.ctl("queues", "show", self.queue.name).stdout,
                          r"maxRunning +1 \(set by an operator; resets to 20\)")
-        self.assertRegex(broker.ctl("configure", self.queue.name, "--reset", "maxRunning").stdout,
+        self.assertRegex(broker.ctl("queues", "configure", self.queue.name, "--reset", "maxRunning").stdout,
                          r"maxRunning +20 \(declared\)")
-        self.assertEqual(broker.ctl("configure", self.queue.name).stderr.splitlines()[1:], ["  leaseTime: 99 -> 30"])
+        self.assertEqual(broker.ctl("queues", "configure", self.queue.name, "--replace").stderr.splitlines()[1:],
+                         ["  leaseTime: 99 -> 30"])
 
     def test_the_first_repetition_changes_no_value(self) -> None:
         self.queue.configure(retryLimit=1)
@@ -88,7 +89,7 @@ class Versions(Declared):
         for options, text in ({"rate": "often"}, "rate must"), ({"le\0se": 1}, "unknown option"):
             clock.advance(1)
             self.assertEqual(broker.status("POST", "/declarations", queue=self.queue.name, owner="shop",
-                                           options=options), 400)
+                                           worker=worker_of(options), options=options), 400)
             self.assertEqual(self.declare({"maxRunning": 1}), "current")
             self.assertIn(text, self.problems()["failed"])
         self.assertEqual((self.declare({"rate": "1/s"}), self.problems()), ("current", {}))
@@ -282,7 +283,7 @@ class Owners(Declared):
             self.replace()
             self.assert_options(**STRUCTURE, rate="", maxRunning=3)
 
-    def test_an_app_without_options_leaves_those_of_a_released_worker(self) -> None:
+    def test_an_app_without_options_leaves_those_of_a_producer(self) -> None:
         for running in 1, 2:
             self.declare_once({"maxRunning": running})
             self.declare(None)
@@ -332,7 +333,8 @@ class Adoption(Declared):
                 self.declare(None, role=role)
             self.assert_options(**named, retryLimit=retries)
             self.assertEqual("retryLimit is 3" in self.detail, retries == 3)
-            self.assertEqual("retryLimit: 3 -> 9" in broker.ctl("configure", self.queue.name).stderr, retries == 3)
+            reset = broker.ctl("queues", "configure", self.queue.name, "--replace").stderr
+            self.assertEqual("retryLimit: 3 -> 9" in reset, retries == 3)
 
 
 class Streams(Declared):
@@ -348,7 +350,7 @@ class Streams(Declared):
         self.assertEqual((found["options"]["leaseTime"], found["workerLeaseTime"]), (stored, of_workers))
 
     def test_a_stream_returns_to_the_lease_with_which_it_was_created(self) -> None:
-        for create, lease in (self.as_worker, 300), (self.as_producer, 300), (lambda: self.queue.push(1), 60):
+        for create, lease in (self.as_worker, 300), (self.as_producer, 300), (lambda: self.queue.push(None), 60):
             self.setUp()
             create()
             self.assert_leases(lease, 60)
@@ -371,7 +373,7 @@ class Streams(Declared):
     def test_a_deleted_stream_that_a_push_brings_back_has_the_lease_of_a_push(self) -> None:
         self.as_worker(retryLimit=2)
         broker.native("DELETE", self.queue.path)
-        self.queue.push(1)
+        self.queue.push(None)
         self.assert_options(retryLimit=2)
         self.assert_leases(60, 60)
 
@@ -440,8 +442,9 @@ class Roles(Declared):
                 (broker, {"options": []}, 400), (broker, {"option": {}}, 400), (broker.using("write-only"), {}, 403),
                 (limited, {"queue": "other"}, 403), (limited, {"options": {"redriveQueue": "other"}}, 403),
                 (limited, {"defaults": {"namespace": "other"}}, 403), (broker, {"worker": "me"}, 400),
-                (broker, {"stopped": True}, 400)]:
-            self.assertEqual(caller.call("POST", "/declarations", {"queue": self.queue.name, **body})[0], status, body)
+                (broker, {"worker": None}, 400), (broker, {"worker": None, "stopped": True}, 400)]:
+            request = {"queue": self.queue.name, "worker": worker_of(None), **body}
+            self.assertEqual(caller.call("POST", "/declarations", request)[0], status, body)
         self.assertEqual(broker.status("GET", self.queue.path), 404)
 
     def test_a_write_only_token_cannot_move_or_take_an_owned_schedule(self) -> None:
@@ -453,7 +456,7 @@ class Roles(Declared):
             self.assertEqual(producer.call("POST", "/timers", operation)[0], status, operation)
         for owner, status in (self.queue.name, 200), ("other", 403):
             self.assertEqual(producer.status("POST", "/timers/declare", owner=owner, timers=[self.timer]), status)
-        self.assertEqual(producer.status("POST", "/timers/declare", retentionMs=1), 403)
+        self.assertEqual(producer.status("POST", "/timers/declare", retentionMs=1, worker=worker_of(None)), 403)
         self.assert_has(broker.get("/schedules", queue=self.queue.name)["schedules"][0],
                         owner=self.queue.name, cron="@yearly")
 
@@ -474,7 +477,8 @@ class Schedules(Declared):
         self.assertEqual([self.queue.take(consumerGroup="g", subscriptionMode="all")["data"] for _ in range(2)], [1, 1])
         keyless = CheckedBroker(beside=broker)
         self.addCleanup(keyless.stop)
-        self.assertEqual([keyless.take(self.queue.name).get("undecryptable") for _ in range(2)], [True, True])
+        stored = keyless.call("GET", f"/messages?queue={self.queue.name}")[1]["messages"]
+        self.assertEqual([each.get("undecryptable") for each in stored], [True, True])
 
     def test_cancelling_a_declared_schedule_points_to_pausing_it(self) -> None:
         self.schedule("@yearly")
@@ -494,7 +498,7 @@ class Schedules(Declared):
     def test_a_removed_schedule_returns_only_with_a_rollback(self) -> None:
         self.schedule("@yearly")
         clock.advance(RETENTION + 1)
-        broker.post("/timers/declare", owner=self.queue.name, retentionMs=RETENTION, removeAfterMs=RETENTION)
+        self.declare_timers([], worker=worker_of(None), removeAfterMs=RETENTION)
         for _ in range(6):
             self.assertEqual(self.crons(), [])
             self.schedule("@yearly")

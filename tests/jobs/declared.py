@@ -1,4 +1,6 @@
 """The base of the tests in which workers declare a queue's options and a schedule."""
+import json
+import uuid
 from typing import Any
 
 from clock import Clock
@@ -9,6 +11,11 @@ MINUTE = 60_000
 RETENTION = 5 * MINUTE
 
 Json = dict[str, Any]
+
+
+def worker_of(code: object) -> str:
+    """The id of the worker that runs this version of the code, unless a test names another."""
+    return str(uuid.uuid5(uuid.NAMESPACE_OID, json.dumps(code, sort_keys=True)))
 
 
 class Declared(Case):
@@ -23,9 +30,9 @@ class Declared(Case):
         self.timer = {"queue": self.queue.name, "timerKey": "schedule:bill"}
 
     def declare(self, options: Json | None, owner: str | None = "shop", role: str = "admin", **fields: object) -> str:
-        """Without the field `worker`, as a worker of 0.3.0. Keeps the response's `detail` and `warnings`."""
+        """Keeps the response's `detail` and `warnings`."""
         response = self.broker.using(role).post("/declarations", queue=self.queue.name, owner=owner, options=options,
-                                                **{"defaults": DEFAULTS, **fields})
+                                                **{"defaults": DEFAULTS, "worker": worker_of(options), **fields})
         self.detail = response.get("detail", "")
         self.warnings = response.get("warnings", [])
         return response["status"]
@@ -42,7 +49,7 @@ class Declared(Case):
         return self.declare(options, owner)
 
     def declare_once(self, options: Json | None, **defaults: object) -> None:
-        """As a worker of 0.2.0, or without options as a producer."""
+        """As a producer."""
         self.warnings = self.broker.post("/configure", queue=self.queue.name, mode="declare",
                                          defaults=DEFAULTS | defaults, options=options).get("warnings", [])
 
@@ -67,7 +74,7 @@ class Declared(Case):
                                 **fields)
 
     def declare_timer(self, cron: str, worker: str | None = None, **fields: object) -> Json:
-        return self.declare_timers([{**self.timer, "version": cron, **fields}], worker=worker)
+        return self.declare_timers([{**self.timer, "version": cron, **fields}], worker=worker or worker_of(cron))
 
     def schedule(self, cron: str, worker: str | None = None) -> None:
         if self.declare_timer(cron, worker)["missing"]:

@@ -31,7 +31,7 @@ class EntityCase(Case):
         return broker.step(held, "await", waits=waits)["steps"][0]["value"]
 
     def unread(self):
-        return column(broker.get(self.queue.job_path() + "/steps", version=2, sagas="true")["messages"], "id")
+        return column(self.queue.listing()["messages"], "id")
 
     def settle(self):
         """Returns the state once no successor can be on its way."""

@@ -6,6 +6,7 @@ import unittest
 import uuid
 from collections import Counter
 from contextlib import contextmanager
+from typing import Any
 from urllib.parse import quote, urlencode
 
 from support.checked_broker import CheckedBroker
@@ -22,6 +23,11 @@ def unique():
 
 def fence(message):
     return {name: message[name] for name in ("partitionId", "offset", "leaseId")}
+
+
+def suspension(name: str, **fields: object) -> dict[str, Any]:
+    """The operation that suspends a job until the signal `name` arrives, or until its `timeoutMs`."""
+    return {"op": "await", "suspend": True, "waits": [{"name": name, "signals": [name], "sleep": True, **fields}]}
 
 
 def column(rows, name):
@@ -98,7 +104,11 @@ class Broker(CheckedBroker):
         return self.step(message, "save", name=name, value=value)
 
     def wait(self, message, name, **fields):
-        return self.step(message, "wait", name=name, **fields)["status"]
+        return self.step(message, **suspension(name, **fields))["status"]
+
+    def join(self, message: dict[str, Any], name: str) -> str:
+        """Suspends a job until its children have finished. The status is `saved` if they have."""
+        return self.step(message, "await", suspend=True, waits=[{"name": name, "join": True}])["status"]
 
     def end_lease(self, message, after_ms=0):
         return self.post(f"/lease/{message['leaseId']}/messages", messages=[
@@ -157,9 +167,16 @@ class Queue:
     def signal(self, name, value=None, job="j"):
         return self.broker.call("POST", f"{self.job_path(job)}/signals/{quote(name, safe='')}", {"value": value})
 
+    def steps_path(self, job: str = "j", **query: object) -> str:
+        return f"{self.job_path(job)}/steps?{urlencode(query)}"
+
+    def listing(self, job: str = "j", **query: object) -> Any:
+        return self.broker.native("GET", self.steps_path(job, **query))
+
     def steps(self, job="j"):
-        return {step["name"]: (step["kind"], step["value"])
-                for step in self.broker.get(self.job_path(job) + "/steps")["steps"]}
+        """The kind and value of each saved step, and of each signal that no wait has taken."""
+        listing = self.listing(job)
+        return {each["name"]: (each["kind"], each["value"]) for each in listing["signals"] + listing["steps"]}
 
     def dead_letters(self, **query):
         return self.broker.get("/dlq", queue=self.name, **query)["messages"]

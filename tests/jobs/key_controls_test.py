@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import HOUR, Broker, Case, Queue, column
 from support.waiting import eventually
 
-NEWER = {"weights": {"gold-*": 4}, "rateWindow": "sliding", "partitionRateWindow": "sliding"}
+SHARES = {"weights": {"gold-*": 4}, "rateWindow": "sliding", "partitionRateWindow": "sliding"}
 DEFAULTS = {"weights": {}, "rateWindow": "bucket", "partitionRateWindow": "bucket"}
 
 
@@ -29,8 +29,8 @@ def weights(queue: Queue, *keys: str) -> list[int]:
                                  f"from queen.queues q, unnest(array{list(keys)}) k where id = {queue.id}"))
 
 
-def declare(queue: Queue, options: dict, **defaults: object) -> dict:
-    return broker.post("/configure", queue=queue.name, mode="declare", defaults=defaults, options=options)["options"]
+def declare(queue: Queue, options: dict) -> dict:
+    return broker.post("/configure", queue=queue.name, mode="declare", defaults={}, options=options)["options"]
 
 
 class Weights(Case):
@@ -40,7 +40,7 @@ class Weights(Case):
         self.assertEqual(weights(queue, *keys), [1, 2, 3, 4])
         limits("set", queue.name, "go*", "--weight", "10")
         self.assertEqual(weights(queue, *keys), [1, 2, 10, 10])
-        self.assertRegex(limits(queue.name), r"gold +4 +option\ngo\* +10 +operator")
+        self.assertRegex(limits("show", queue.name), r"gold +4 +option\ngo\* +10 +operator")
         self.assertEqual(queue.configure(weights={"go*": 5})["options"]["weights"], {"go*": 5})
         self.assertEqual(weights(queue, *keys), [1, 1, 10, 10])
         limits("unset", queue.name, "go*", "--weight")
@@ -58,12 +58,11 @@ class Weights(Case):
         limits("unset", queue.name, "gold-*")
         self.assertEqual(weights(queue, "gold-a", "gold-b"), [9, 2])
 
-    def test_a_client_that_does_not_know_the_options_keeps_them(self) -> None:
+    def test_weights_and_windows_outlast_a_replacement_and_leave_with_their_declaration(self) -> None:
         queue = Queue(broker)
-        declare(queue, {**NEWER, "rate": "5/s"}, **DEFAULTS)
-        self.assert_has(broker.post("/configure", queue=queue.name, mode="replace", options={})["options"], **NEWER)
-        self.assert_has(declare(queue, {"rate": "6/s"}), **NEWER, rate="6/s")
-        self.assert_has(declare(queue, {}, **DEFAULTS), **DEFAULTS)
+        declare(queue, {**SHARES, "rate": "5/s"})
+        self.assert_has(broker.post("/configure", queue=queue.name, mode="replace", options={})["options"], **SHARES)
+        self.assert_has(declare(queue, {"rate": "6/s"}), **DEFAULTS, rate="6/s")
 
     def test_bad_weights_are_rejected(self) -> None:
         queue = Queue(broker)
@@ -120,7 +119,7 @@ class Holds(Case):
                    f"where queue_id = {queue.id}; select queen.log_key_cleanup_step_v1(10, {queue.id}, "
                    "'00000000-0000-0000-0000-000000000000')")
         self.assertEqual(broker.sql(f"select count(*) from {queue.partitions} p"), "0")
-        self.assertRegex(limits(queue.name), r"HELD UNTIL RELEASED.*\na ")
+        self.assertRegex(limits("show", queue.name), r"HELD UNTIL RELEASED.*\na ")
         queue.push(None, partition="a")
         self.assertEqual(queue.pop("a"), [])
 

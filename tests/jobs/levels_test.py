@@ -47,7 +47,7 @@ def run_minute(simulations: list[Simulation], now: int) -> dict[str, Json]:
         each.report_wait()
     broker.get("/workers")
     broker.post("/stats/refresh")
-    broker.sql("select queen.check_progress_v1()")  # one refresh repeats only some of the checks
+    broker.sql("select queen.check_progress_v2()")  # one refresh repeats only some of the checks
     report = json.loads(broker.sql(f"set local jit = off; select queen.tenant_conditions_v1('{TENANT}', 10000)"))
     return {each["queue"].removesuffix("$failures"): each for each in reversed(report["conditions"])}
 

@@ -162,7 +162,7 @@ class Holds(Case):
         self.assertEqual(keys(pop(queue)), {"gold-a": 1, "gold-b": 8, "gold-b2": 2})
         self.assert_has(limits(queue), running=15, heldKeyCount=3)
         self.assert_has(limits(queue)["heldKeys"][0], reason="running")
-        self.assertIn("gold-b*", broker.ctl("limits", queue.name).stdout)
+        self.assertIn("gold-b*", broker.ctl("limits", "show", queue.name).stdout)
         self.assertEqual([broker.status("DELETE", queue.path + "/limits/gold-b") for _ in range(2)], [200, 404])
         self.assertEqual(broker.using("produce-consume").status("PUT", queue.path + "/limits/x", running=0), 403)
 

@@ -86,7 +86,7 @@ class Endings(Case):
         self.assertEqual({job: (notice["state"], notice["data"]) for job, notice in found.items()},
                          {"sleeps": ("cancelled", "s"), "waits": ("cancelled", "w"), "later": ("cancelled", "l")})
         queue.push("sleeps")
-        steps = notices.broker.get(queue.job_path("sleeps") + "/steps", version=2, uid=found["sleeps"]["uid"])["steps"]
+        steps = notices.broker.native("GET", queue.steps_path("sleeps", uid=found["sleeps"]["uid"]))["steps"]
         self.assertEqual(column(steps, "value"), [5])
         self.assertEqual(broker.sql("select count(*) from queen.notice_segments"), "0")
 
@@ -115,7 +115,7 @@ class Endings(Case):
     def test_many_jobs_of_one_segment(self):
         queue, notices = subscribed()
         broker.post("/push", items=[queue.item(f"j{n}", payload=n) for n in range(500)])
-        self.assertEqual(broker.ctl("jobs", queue.name, "--cancel").returncode, 0)
+        self.assertEqual(broker.ctl("jobs", "list", queue.name, "--cancel").returncode, 0)
         self.assertEqual(sorted(column(all_notices(queue, notices), "data")), list(range(500)))
 
 
@@ -171,7 +171,7 @@ class Retries(Case):
         broker.ack(queue.take(), "dlq", error="second")
         self.assertEqual(column(all_notices(queue, notices), "error"), ["second"])
         self.assertTrue(queue.job()["hookRan"])
-        self.assertIn("hook has already run", broker.ctl("job-retry", queue.name, "j").stderr)
+        self.assertIn("hook has already run", broker.ctl("jobs", "retry", queue.name, "j").stderr)
 
 
 class Access(Case):

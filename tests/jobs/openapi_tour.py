@@ -110,7 +110,7 @@ def workflows(broker: Broker) -> None:
     broker.post(queue.job_path() + "/start/clicks", value=1, start={"payload": 1})
     broker.post("/steps/children", **fence(message), name="rows", items=[Queue(broker).item()])
     broker.step(message, "await", suspend=True, waits=[{"name": "review", "signals": ["yes"]}])
-    broker.get(queue.job_path() + "/steps", version=2, sagas="true")
+    queue.listing()
     broker.get(queue.job_path() + "/children", name="rows")
     queue.job()
     queue.conditions()
@@ -123,7 +123,7 @@ def workflows(broker: Broker) -> None:
 
 def queues(broker: Broker) -> None:
     queue = Queue(broker, unique())
-    broker.post("/declarations", queue=queue.name, owner="shop", options={"ordering": "none"})
+    broker.post("/declarations", queue=queue.name, owner="shop", worker=str(uuid.uuid4()), options={"ordering": "none"})
     queue.configure(keyed=True)
     queue.push(partition="k")
     for path, body in (("limits", {"running": 1}), ("weights", {"weight": 2}), ("holds", None)):

@@ -51,15 +51,16 @@ class Workers(Case):
         self.assert_has(queue.job()["worker"], host="<h>", pid=7, state="live")
         fall_silent(queue)
         self.assertEqual(column(workers(queue), "state"), ["lost"])
-        self.assertRegex(broker.ctl("workers", queue.name).stdout, "lost +shop +<h> +7")
+        self.assertRegex(broker.ctl("workers", "list", queue.name).stdout, "lost +shop +<h> +7")
         report(queue, stopped=True)
         self.assertEqual(column(workers(queue), "state"), ["stopped"])
 
-    def test_labels_and_groups_of_another_type_are_left_out(self):
+    def test_labels_and_groups_of_another_type_are_rejected(self):
         queue = Queue(broker)
+        self.assertEqual(report(queue, labels={"a": 1})[0], 400)
         for groups in "g", ["g"]:
-            self.assertEqual(report(queue, labels={"a": 1}, queues=[{"name": queue.name, "groups": groups}])[0], 200)
-            self.assertEqual(workers(queue)[0]["queues"][0]["groups"], [])
+            self.assertEqual(report(queue, queues=[{"name": queue.name, "groups": groups}])[0], 400, groups)
+        self.assertEqual(workers(queue), [])
 
     def test_a_worker_may_list_the_workers_of_its_own_queues(self):
         queue = Queue(broker)
@@ -136,7 +137,8 @@ class Seeks(Case):
         self.assertEqual([broker.status("POST", path, offset=offset) for offset in (6, -1, 0.5, "1")], [400] * 4)
         self.assertEqual(queue.seek(offset=0)[0], 400)
         queue.expire()
-        self.assertIn("to offset 5", broker.ctl("seek", "g", queue.name, "--partition=Default", "--offset=0").stdout)
+        self.assertIn("to offset 5",
+                      broker.ctl("groups", "seek", "g", queue.name, "--partition=Default", "--offset=0").stdout)
 
 
 class Schedules(Case):
@@ -165,7 +167,7 @@ class Schedules(Case):
         self.assertEqual(broker.status("POST", f"/schedules/{self.queue.name}/run/a/b"), 409)
         self.occur()
         self.assert_has(self.schedule(), skipped=1)
-        self.assertIn(self.schedule()["lastAt"], broker.ctl("schedules").stdout)
+        self.assertIn(self.schedule()["lastAt"], broker.ctl("schedules", "list").stdout)
 
     def test_pages_continue_after_their_last_schedule(self):
         keys = [f"é:{number:04}" for number in range(1200)]
@@ -177,10 +179,10 @@ class Schedules(Case):
         last = broker.get("/schedules", queue=self.queue.name, limit=201, after=first["next"])
         self.assert_has(last, total=1201, next=None)
         self.assertEqual(column(first["schedules"] + last["schedules"], "timerKey"), ["a/b", *keys])
-        listed = broker.ctl("schedules", self.queue.name).stdout.splitlines()
+        listed = broker.ctl("schedules", "list", self.queue.name).stdout.splitlines()
         self.assertEqual([line.split()[1] for line in listed[2:]], keys)
         for other in "x", "1:9:q":
-            self.assertEqual(broker.get("/schedules", queue=self.queue.name, limit=1000, after=other), first)
+            self.assertEqual(broker.status("GET", f"/schedules?queue={self.queue.name}&after={other}"), 400, other)
 
     def test_a_pause_survives_a_deploy(self):
         broker.ctl("schedules", "pause", self.queue.name, "a/b")
@@ -206,7 +208,7 @@ class Commands(Case):
         broker.ack(queue.start("dead"), "dlq", error="TypeError: no\n    at run (file.js:1:1)", taskName="t")
         queue.push(delayMs=DAY)
         self.assertIn("TypeError: no", broker.ctl("failures", queue.name).stdout)
-        self.assertEqual(broker.ctl("jobs", queue.name, "--retry", "--state", "dead").stderr, "")
-        self.assertIn("before their time", broker.ctl("jobs", queue.name, "--retry").stderr)
+        self.assertEqual(broker.ctl("jobs", "list", queue.name, "--retry", "--state", "dead").stderr, "")
+        self.assertIn("before their time", broker.ctl("jobs", "list", queue.name, "--retry").stderr)
         self.assertIn("will run again", broker.ctl("groups", "delete", "__QUEUE_MODE__", queue.name).stderr)
-        self.assertIn("--waits-for", broker.ctl("--url", broker.url, "help", "jobs").stdout)
+        self.assertIn("--waits-for", broker.ctl("--url", broker.url, "help", "jobs", "list").stdout)

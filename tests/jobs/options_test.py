@@ -18,11 +18,11 @@ ITEMS = [
     {"taskName": "t"}, {"taskName": "x" * 300}, {"taskName": 7}, {"taskName": ""}, {"taskName": "é \"t\""},
     {"debounceKey": "k"}, {"debounceKey": "k", "delayMs": 60000}, {"debounceKey": 7, "delayMs": 60000},
     {"headers": {"a": "b"}, "taskName": "t", "priority": 3}, {"headers": [1]}]
-# Where a way differs from a push. Apart from those of children, released programs rely on these.
+# Where a way differs from a push.
 DIFFERENCES = [
     # A push warns of a bad label or priority and repairs it. SQL cannot warn.
-    ("sql", [{"jobId": 42}, {"jobId": ""}, {"jobId": "x" * 300}, {"jobId": "a\nb"}, {"track": "yes"}, {"priority": "5"},
-             {"priority": 2.5}, {"taskName": "x" * 300}, {"taskName": 7}, {"taskName": ""}], "rejected"),
+    ("sql", [{"priority": "5"}, {"priority": 2.5}, {"taskName": "x" * 300}, {"taskName": 7}, {"taskName": ""}],
+     "rejected"),
     # SQL does not know the broker's timers.max_horizon.
     ("sql", [{"deliverAt": LATER}], "later"),
     # A negative delay is in the past.

@@ -115,7 +115,7 @@ class Values(OutputCase):
         broker.save(self.held, "a")
         append(self.held, step="b", values=[22])
         self.deliver_again()
-        self.assert_has(broker.get(self.queue.job_path() + "/steps", version=2, sagas="true"), outputBytes=1)
+        self.assert_has(self.queue.listing(), outputBytes=1)
         broker.save(self.held, "b")
         broker.ack(self.held, "dlq")
         self.assertEqual(sequence(self.queue), ["start a", 1, "start b", 22, "start b"])
@@ -270,7 +270,8 @@ class Durations(OutputCase):
         self.queue.push("waiting")
         broker.sql("update queen.jobs set started_at = started_at - interval '2 h' where job_id = 'slow'")
         self.assertEqual([select(0), select(HOUR)], [["j", "quick", "slow"], ["slow"]])
-        self.assertEqual(broker.ctl("jobs", self.queue.name, f"--min-duration-ms={HOUR}", "--count").stdout, "1\n")
+        self.assertEqual(broker.ctl("jobs", "list", self.queue.name, f"--min-duration-ms={HOUR}", "--count").stdout,
+                         "1\n")
         for ms in None, "", -1, "1h":
             self.assertEqual(broker.status("POST", f"/jobs/{self.queue.name}", action="delete", minDurationMs=ms), 400)
         broker.post(f"/jobs/{self.queue.name}", action="delete", minDurationMs=HOUR)

@@ -134,7 +134,7 @@ class Stops(Case):
             self.assertEqual(family.orders.state(), "scheduled")
             broker.ack(child, ack)
             family.orders.take()
-            listing = broker.get(family.orders.job_path() + "/steps", version=2, sagas="true")
+            listing = family.orders.listing()
             self.assertEqual((column(listing["steps"], "kind"), listing["timedOut"]), ([kind], []))
 
     def test_a_parent_that_forgets_a_running_child_waits_for_it(self) -> None:

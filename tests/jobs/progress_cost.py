@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 from clock import Clock
-from harness import DAY, Broker, Queue, fence
+from harness import DAY, Broker, Queue, fence, suspension
 
 QUEUES, WORKERS, SUSPENDED = 1000, 100, 10_000
 INTERVAL_MS, REFRESHES = 10_000, 30  # each state lasts five minutes
@@ -46,7 +46,7 @@ def hang(broker: Broker, queues: list[Queue]) -> None:
 def suspend(broker: Broker, queue: Queue) -> None:
     for first in range(0, SUSPENDED, 100):
         broker.post("/push", items=[queue.item(f"j{first + n}", taskName="t") for n in range(100)])
-        broker.post("/steps", items=[{**fence(job), "op": "wait", "name": "approval"} for job in queue.pop(batch=100)])
+        broker.post("/steps", items=[{**fence(job), **suspension("approval")} for job in queue.pop(batch=100)])
 
 
 def main() -> None:

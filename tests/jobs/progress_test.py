@@ -153,7 +153,7 @@ class Stalled(Progress):
         self.assertEqual(queues["batch"].reasons(), set())
         for cause in "endpoint", "slots":
             self.assertIn(cause, self.assert_found(queues[cause], "stalled", None, cause="idle")["nextStep"])
-        self.assertIn(queue.name, broker.ctl("workers").stdout)
+        self.assertIn(queue.name, broker.ctl("workers", "list").stdout)
         keep_reporting(3)
         self.assert_found(queues["batch"], "stalled", None, cause="idle")
 

@@ -53,7 +53,7 @@ class Retries(Case):
     def test_configure_warns_if_max_deliveries_cuts_the_retries_short(self):
         queue = Queue(broker, maxDeliveries=10)
         for limit, warned in (9, False), (10, True):
-            result = broker.ctl("configure", queue.name, f"retryLimit={limit}", "--merge")
+            result = broker.ctl("queues", "configure", queue.name, f"retryLimit={limit}", "--merge")
             self.assertEqual("maxDeliveries" in result.stderr, warned, result.stderr)
 
 
@@ -152,7 +152,7 @@ class DeclaredTimers(Case):
         for caller, body, status in [
                 (broker, {"timers": [timer]}, 400), (broker, {"owner": "o", "timers": [timer] * 1001}, 413),
                 (broker, {"owner": "o", "removeAfterMs": -1}, 400), (broker, {"owner": "o\0", "timers": []}, 400),
-                (broker, {"owner": "o", "removeAfterMs": 2**62}, 400),
+                (broker, {"owner": "o", "removeAfterMs": 2**62}, 400), (broker, {"retentionMs": HOUR}, 400),
                 (broker.using("read-only"), {"owner": "o"}, 403), (broker.using(queues=["x"]), {"queues": ["q"]}, 403),
                 (broker.using(queues=["x"]), {"owner": "o", "timers": [timer]}, 403)]:
             with self.subTest(str(body)[:80]):

@@ -25,6 +25,25 @@ def delete_group(queue: Queue, group: str) -> None:
     broker.native("DELETE", f"/consumer-groups/{group}/queues/{queue.name}")
 
 
+class DefaultRecipients(Case):
+    def test_only_the_group_that_failed_receives_it_unless_the_request_says_otherwise(self) -> None:
+        for route, body, repeats in (("/dlq/{id}/replay", {}, 0), ("/dlq/{id}/replay", {"queue": None}, 0),
+                                     ("/messages/{partitionId}/{transactionId}/retry", {}, 0),
+                                     ("/dlq/{id}/replay", {"toGroup": False}, 1)):
+            with self.subTest(route=route, body=body):
+                queue = Queue(broker)
+                letter = die(queue, consumerGroup="mail")
+                subscribe(queue, "billing")
+                broker.post(route.format(**letter), **({"queue": queue.name} if "queue" in body else body))
+                self.assertEqual([len(queue.pop(consumerGroup=group)) for group in ("mail", "billing")], [1, repeats])
+
+    def test_every_group_of_another_queue_receives_it(self) -> None:
+        other = Queue(broker)
+        subscribe(other, "audit")
+        broker.post(f"/dlq/{die(Queue(broker), consumerGroup='mail')['id']}/replay", queue=other.name)
+        self.assertEqual(len(other.pop(consumerGroup="audit")), 1)
+
+
 class DeletedGroups(Case):
     def test_every_route_keeps_the_dead_letter_and_says_why(self) -> None:
         queue = Queue(broker)
@@ -35,7 +54,7 @@ class DeletedGroups(Case):
         self.assertRegex(page["skipped"][0]["reason"], 'the group "old" does not read .* toGroup')
         for path in (f"/dlq/{letter['id']}/replay",
                      f"/messages/{letter['partitionId']}/{letter['transactionId']}/retry"):
-            self.assertEqual(broker.status("POST", path, toGroup=True), 409)
+            self.assertEqual(broker.status("POST", path), 409)
         self.assertEqual(len(queue.dead_letters()), 1)
         subscribe(queue, "old")
         self.assertEqual(queue.replay()["replayed"], 1)

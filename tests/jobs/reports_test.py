@@ -63,17 +63,17 @@ class Places(Case):
         self.assertRegex(broker.ctl("failures", queue.name).stdout, r"t +Error +a.js:2:1 +1 +1")
         self.assertEqual(broker.post(queue.path + "/retrying/run", errorPlace="a.js:1:1")["messages"], 1)
         self.assertEqual(queue.replay(errorPlace="a.js:1:1")["replayed"], 1)
-        broker.ctl("jobs", queue.name, "--error-place", "a.js:3:1", "--retry")
+        broker.ctl("jobs", "list", queue.name, "--error-place", "a.js:3:1", "--retry")
         self.assertCountEqual(column(queue.pop(batch=10), "jobId"), ["j0", "j1", "j4", "j5"])
         self.assertNotIn("a.js", broker.http("GET", "/metrics/prometheus")[1])
 
     def test_a_bulk_retry_counts_the_jobs_that_are_not_due(self) -> None:
         queue = Queue(broker)
         broker.wait(queue.start("suspended", taskName="t"), "paid")
-        self.assertEqual(broker.ctl("jobs", queue.name, "--task", "t", "--retry").stderr, "")
+        self.assertEqual(broker.ctl("jobs", "list", queue.name, "--task", "t", "--retry").stderr, "")
         for job, task in ("a", "t"), ("b", "t"), ("c", "other"):
             queue.push(job, taskName=task, delayMs=30 * DAY)
-        result = broker.ctl("jobs", queue.name, "--task", "t", "--retry")
+        result = broker.ctl("jobs", "list", queue.name, "--task", "t", "--retry")
         self.assertIn("scheduled jobs (2) before their time", result.stderr)
         queue.await_state("waiting", "a")
 
@@ -87,7 +87,7 @@ class Percentiles(Case):
             [task] = broker.get("/tasks", queue=queue.name)["tasks"]
             clock.advance(60_000 if first > 1 else 1)
         self.assert_has(task, durationP50Ms=500, durationP95Ms=950, waitP50Ms=50_000, waitP95Ms=95_000)
-        self.assertRegex(broker.ctl("task-stats", queue.name).stdout, "500 +950 +50000 +95000")
+        self.assertRegex(broker.ctl("tasks", "stats", queue.name).stdout, "500 +950 +50000 +95000")
         metrics = broker.http("GET", "/metrics/prometheus")[1]
         for name, expected in ("run", {0.01: 1, 0.3: 30, 1: 100}), ("wait", {0.3: 0, 60: 60, float("inf"): 100}):
             buckets = re.findall(f'queen_task_{name}_duration_seconds_bucket{{queue="{queue.name}",task="t",'
@@ -133,7 +133,7 @@ class TopKeys(Case):
             {"key": "early", "backlog": 3, "running": 2, "weight": 1, "waitSeconds": 120},
             {"key": "served", "backlog": 1, "running": 1, "weight": 1, "waitSeconds": None}])
         self.assertEqual(column(report["longestWaiting"], "key"), ["early", "gold-big"])
-        self.assertRegex(broker.ctl("top-keys", queue.name).stdout, r"LONGEST WAITING.*\nearly +3 +2 +1 +120")
+        self.assertRegex(broker.ctl("limits", "top-keys", queue.name).stdout, r"LONGEST WAITING.*\nearly +3 +2 +1 +120")
         self.assertEqual(broker.status("GET", "/resources/queues/unknown/top-keys"), 404)
 
     def test_a_large_queue_costs_less_than_a_page_for_each_key(self) -> None:

@@ -19,12 +19,8 @@ def subscribed(**options: object) -> tuple[Queue, Queue]:
     return queue, Queue(broker, broker.post(queue.path + "/notices")["queue"])
 
 
-def listing(queue: Queue, **query: object) -> Any:
-    return broker.get(queue.job_path() + "/steps", **{"version": 2, "sagas": "true", **query})
-
-
 def saved_names(queue: Queue, **query: object) -> list[str]:
-    return column(listing(queue, **query)["steps"], "name")
+    return column(queue.listing(**query)["steps"], "name")
 
 
 def retry(queue: Queue, job: str = "j", **options: object) -> tuple[int, Any]:
@@ -117,8 +113,7 @@ class Uncertain(Case):
             broker.step(message, "save", kind="interrupted", name=name)
         broker.save(message, "b")
         broker.step(message, "save", kind="failure", name="c", value={})
-        self.assert_has(listing(queue), uncertain=["a", "c"], pending=[])
-        self.assert_has(listing(queue, sagas="false"), status=None, pending=[])
+        self.assert_has(queue.listing(), uncertain=["a", "c"], pending=[])
 
     def test_an_unstorable_step_passes_the_limit_and_stays_until_an_operator_forgets_it(self) -> None:
         queue = Queue(broker)
@@ -129,20 +124,9 @@ class Uncertain(Case):
         broker.step(message, "fail", name="charge", forget=True)
         self.assert_has(broker.save(message, "charge"), status="exists", kind="unstorable")
         broker.ack(message, "dlq")
-        self.assertEqual(listing(queue)["uncertain"], ["charge"])
+        self.assertEqual(queue.listing()["uncertain"], ["charge"])
         retry(queue, forget=["charge"])
-        self.assert_has(listing(queue), uncertain=[], steps=[], forgotten={"charge": 1})
-
-    def test_older_readers_are_stopped_by_records_that_they_would_misread(self) -> None:
-        for write in (lambda held: broker.step(held, "save", kind="unstorable", name="s"),
-                      lambda held: poll(held, receive("r", "other"))):
-            queue = Queue(broker)
-            message = queue.start()
-            send(queue, "t", 1)
-            self.assert_has(listing(queue, sagas="false"), status=None, steps=[], signals=[])
-            write(message)
-            for version in (1, 2):
-                self.assert_has(listing(queue, sagas="false", version=version), status="lost", steps=[])
+        self.assert_has(queue.listing(), uncertain=[], steps=[], forgotten={"charge": 1})
 
 
 class Messages(Case):
@@ -152,9 +136,9 @@ class Messages(Case):
         for n, topic in enumerate("acba"):
             self.assertEqual(send(queue, topic, n, id=f"m{9 - n}"), (200, {"stored": True}))
         self.assertEqual([poll(message, receive(name, "a", "b"))[name] for name in "xxyz"], [0, 0, 2, 3])
-        self.assertEqual(column(listing(queue)["steps"], "topic"), ["a", "b", "a"])
+        self.assertEqual(column(queue.listing()["steps"], "topic"), ["a", "b", "a"])
         broker.ack(message)
-        [unread] = listing(queue)["messages"]
+        [unread] = queue.listing()["messages"]
         self.assert_has(unread, id="m8", topic="c", value=1)
         self.assertEqual(send(queue, "a", 0, id="m9"), (200, {"stored": False}))
         self.assertEqual(send(queue, "a", 0)[0], 409)
@@ -165,12 +149,12 @@ class Messages(Case):
         queue.signal("t")
         self.assertTrue(queue.job()["suspended"])
         send(queue, "other", 0)
-        self.assertEqual(broker.ctl("job-send", queue.name, "j", "t", "1").returncode, 0)
+        self.assertEqual(broker.ctl("jobs", "send", queue.name, "j", "t", "1").returncode, 0)
         send(queue, "t", 2)
         broker.step(queue.take(), "await", waits=[receive("old", "t"), receive("new", "t")])
         self.assertEqual(saved_names(queue), ["new"])
-        self.assertEqual(column(listing(queue)["messages"], "value"), [0, 2])
-        self.assertRegex(broker.ctl("job", queue.name, "j").stdout, r"unread t +2")
+        self.assertEqual(column(queue.listing()["messages"], "value"), [0, 2])
+        self.assertRegex(broker.ctl("jobs", "show", queue.name, "j").stdout, r"unread t +2")
 
     def woken(self, topic: str = "t", queue: Queue | None = None) -> Queue:
         queue = queue or Queue(broker)
@@ -181,7 +165,7 @@ class Messages(Case):
         return queue
 
     def assert_took(self, queue: Queue, taken: list[str], unread: list[int]) -> None:
-        self.assertEqual((saved_names(queue), column(listing(queue)["messages"], "value")), (taken, unread))
+        self.assertEqual((saved_names(queue), column(queue.listing()["messages"], "value")), (taken, unread))
 
     def test_a_job_that_ends_before_its_await_has_the_message_that_has_woken_it(self) -> None:
         for is_held in False, True:
@@ -283,7 +267,8 @@ class Messages(Case):
             message = queue.take()
             self.assertEqual(poll(message, *race), {"winner": 1})
             if sleeps:
-                broker.wait(message, "nap", timeoutMs=1)
+                broker.wait(message, "nap", timeoutMs=HOUR)
+                queue.make_timers_due()
                 message = queue.take()
             queue.signal("stop", 0)
             self.assertEqual(poll(message, stop), {"s": 0})
@@ -324,7 +309,7 @@ class Messages(Case):
         poll(message, {"name": "nap", "sleep": True, "timeoutMs": 0}, receive("r", "t", timeoutMs=0))
         broker.step(message, "fail", name="r")
         broker.ack(message, "dlq", error="timeout")
-        self.assertEqual(listing(queue)["timedOut"], ["r"])
+        self.assertEqual(queue.listing()["timedOut"], ["r"])
         self.assertEqual(send(queue, "t", 1)[0], 409)
         retry(queue)
         send(queue, "t", 2)
@@ -364,8 +349,8 @@ class LongWaits(Case):
         broker.post("/steps/children", **fence(message), name="join", list=str(uuid.uuid4()), last=True,
                     timeoutMs=400 * DAY, items=[queue.item("child")])
         self.assertEqual(suspend(message, {"name": "long", "timeoutMs": 3660 * DAY}), "suspended")
-        self.assertEqual([round(each["remainingMs"] / DAY) for each in listing(queue)["pending"]], [90, 400, 3660])
-        self.assertEqual(queue.job()["runAt"], listing(queue)["pending"][2]["deadline"])
+        self.assertEqual([round(each["remainingMs"] / DAY) for each in queue.listing()["pending"]], [90, 400, 3660])
+        self.assertEqual(queue.job()["runAt"], queue.listing()["pending"][2]["deadline"])
 
 
 class Identity(Case):
@@ -397,7 +382,7 @@ class Identity(Case):
             retry(queue, forget=["charge"])
             message = queue.take()
             self.assertTrue(message["hasSteps"])
-            self.assert_has(listing(queue), forgotten={"charge": count}, restarts=0)
+            self.assert_has(queue.listing(), forgotten={"charge": count}, restarts=0)
         broker.save(message, "charge")
         broker.post("/steps/children", **fence(message), name="c", items=[Queue(broker).item()])
         queue.signal("s")
@@ -406,7 +391,7 @@ class Identity(Case):
         broker.ack(message, "dlq")
         self.assertEqual(retry(queue, restart=True, force=True)[0], 400)
         retry(queue, restart=True)
-        self.assert_has(listing(queue), restarts=1, steps=[], signals=[], messages=[], children=[])
+        self.assert_has(queue.listing(), restarts=1, steps=[], signals=[], messages=[], children=[])
 
     def test_only_a_retry_with_options_needs_read_write_and_is_audited(self) -> None:
         queue = Queue(broker)
@@ -429,7 +414,7 @@ class ReusedIds(Case):
         queue.push("other")
         self.assertEqual(column(queue.pop(batch=5, autoAck="true"), "jobId"), ["other"])
         self.assert_has(queue.job(), state="waiting", waitsForPredecessor=True, attempts=0)
-        self.assertTrue(listing(queue)["holderCancelled"])
+        self.assertTrue(queue.listing()["holderCancelled"])
         broker.ack(first, "postponed")
         notice = notices.take()
         self.assertEqual(start_hook(notice), "saved")
@@ -437,7 +422,7 @@ class ReusedIds(Case):
         self.assertEqual(queue.pop(), [])
         broker.ack(notice)
         self.assert_has(queue.take(), jobId="j", deliveryAttempt=1, priority=2)
-        self.assertFalse(listing(queue)["holderCancelled"])
+        self.assertFalse(queue.listing()["holderCancelled"])
 
     def test_it_waits_through_a_cancelled_successor_and_keeps_its_place_in_an_ordered_partition(self) -> None:
         queue = Queue(broker, **ORDERED)
@@ -485,7 +470,7 @@ class Compensation(Case):
             broker.ack(notice)
             self.assertEqual([retry(queue)[0], retry(queue, forget=["charge"])[0]], [409, 409])
             self.assert_has(queue.job(), state="dead", compensation="compensated", hookRan=True)
-            self.assertEqual(broker.ctl("job-retry", queue.name, "j", f"--{option}").returncode, 0)
+            self.assertEqual(broker.ctl("jobs", "retry", queue.name, "j", f"--{option}").returncode, 0)
             self.assertEqual((queue.state(), saved_names(queue)), ("waiting", kept))
 
     def test_a_restart_waits_for_a_hook_that_has_not_started(self) -> None:

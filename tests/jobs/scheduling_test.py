@@ -114,6 +114,10 @@ class KeyedSource(Case):
         self.assertIn(keys.count("gold-1"), range(8, 13))
         self.assertLessEqual(keys.count("gold-not"), 1)
 
+    def test_an_invalid_gather_is_rejected(self) -> None:
+        for gather in "x", "1.5":
+            self.assertEqual(broker.status("GET", f"/pop/queue/{unique()}?gather={gather}"), 400, gather)
+
     def test_labels_are_bounded(self):
         many = ",".join(f"l{n}=1" for n in range(9))
         for labels in "a", "a=", "=b", "a=b=c,d", "a=1,a=2", "a=1,", many:

@@ -190,23 +190,23 @@ class Search(Case):
 class Commands(Case):
     def test_search_and_removal(self) -> None:
         name = in_every_state().name
-        self.assertRegex(broker.ctl("jobs", name, "--arg", "order=7", "--arg", "is=finished").stdout,
+        self.assertRegex(broker.ctl("jobs", "list", name, "--arg", "order=7", "--arg", "is=finished").stdout,
                          r'^.*\n.* t +finished .*"order":7.*\n$')
         self.assertEqual(len(json.loads(broker.ctl("jobs", "list", name, "--all", "--json").stdout)["jobs"]), 13)
-        self.assertEqual(broker.ctl("jobs", name, "--arg", "order=8", "--cancel").returncode, 2)
+        self.assertEqual(broker.ctl("jobs", "list", name, "--arg", "order=8", "--cancel").returncode, 2)
         self.assertEqual(broker.ctl("jobs", "remove", name, "--task", "t", "--count").stdout, "2\n")
         self.assertIn("jobs removed: 2; left: 4 started, 3", broker.ctl("jobs", "remove", name, "--task", "t").stdout)
         rest = broker.ctl("jobs", "remove", name, "--arg", "order=7", "--unfinished")
         self.assertIn("(0 waiting, 2 scheduled, 2 retrying, 1 suspended) that match at args.order", rest.stderr)
         self.assertIn("jobs removed: 5; left: 2 started, 0", rest.stdout)
-        self.assertIn("queenctl jobs remove", broker.ctl("jobs", name, "--task", "t", "--cancel").stderr)
-        self.assertIn("queenctl jobs list QUEUE", broker.ctl("jobs", "list").stderr)
+        self.assertIn("queenctl jobs remove", broker.ctl("jobs", "list", name, "--task", "t", "--cancel").stderr)
+        self.assertIn("queenctl jobs list: QUEUE is missing", broker.ctl("jobs", "list").stderr)
 
-    def test_a_verb_can_still_be_the_name_of_a_queue(self) -> None:
+    def test_a_verb_can_be_the_name_of_a_queue(self) -> None:
         queue = Queue(broker, "cancel")
         queue.configure(ordering="none")
         queue.push()
-        self.assertIn("waiting", broker.ctl("jobs", "cancel", "--limit", "5").stdout)
+        self.assertIn("waiting", broker.ctl("jobs", "list", "cancel", "--limit", "5").stdout)
         broker.ctl("jobs", "cancel", "cancel", "j")
         self.assertEqual(queue.state(), "cancelled")
 

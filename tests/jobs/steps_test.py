@@ -1,7 +1,7 @@
 """Saved steps, signals and suspended jobs."""
 import uuid
 
-from harness import DAY, HOUR, Broker, Case, Queue, column, fence
+from harness import DAY, HOUR, Broker, Case, Queue, column, fence, suspension
 
 ORDERED = {"ordering": "partition", "ackMode": "individual"}
 
@@ -60,8 +60,9 @@ class Saving(Case):
         broker.ack(done)
         cases = [(stale, "lost"), (cancelled, "cancelled"), (done, "lost"), (untracked, "rejected"),
                  ({**current, "offset": 99}, "lost"), ({**current, "partitionId": str(uuid.uuid4())}, "lost")]
-        for op, success in ("save", "saved"), ("progress", "saved"), ("wait", "suspended"):
-            results = broker.post("/steps", items=[{**fence(message), "op": op, "name": op}
+        for write, success in [({"op": "save", "name": "save"}, "saved"), ({"op": "progress"}, "saved"),
+                               (suspension("wait"), "suspended")]:
+            results = broker.post("/steps", items=[{**fence(message), **write}
                                                    for message, _ in [*cases, (neighbour, success)]])["results"]
             self.assertEqual(column(results, "status"), [status for _, status in cases] + [success])
         self.assertEqual([queue.job(job)["hasSteps"] for job in ("j", "cancelled", "done")], [False, True, False])
@@ -127,7 +128,7 @@ class Saving(Case):
         queue = Queue(broker)
         message = queue.start()
         for fields in ({"name": ""}, {"name": "n" * 256}, {"name": "a\n"}, {"value": "v" * (2**20 - 1)},
-                       {"op": "other"}, {"op": "wait", "timeoutMs": 3660 * DAY + 1}, {"op": "wait", "timeoutMs": -1},
+                       {"op": "other"}, suspension("a", timeoutMs=3660 * DAY + 1), suspension("a", timeoutMs=-1),
                        {"leaseId": ""}):
             item = {**fence(message), "op": "save", "name": "a", **fields}
             self.assertIn(broker.status("POST", "/steps", items=[item]), (400, 413), str(fields)[:50])
@@ -180,16 +181,18 @@ class Waiting(Case):
         queue.signal("early", 1)
         queue.make_timers_due()
         message = queue.take()
+        self.assert_has(message, hasSteps=True, deliveryAttempt=1)
         queue.signal("late", 2)
-        for name in "early", "late":
-            self.assertEqual(broker.wait(message, name), "ready")
-            message = queue.take()
-            self.assert_has(message, hasSteps=True, deliveryAttempt=1)
+        for name, value in ("early", 1), ("late", 2):
+            [step] = broker.step(message, **suspension(name))["steps"]
+            self.assert_has(step, name=name, kind="signal", value=value)
+            self.assert_has(queue.job(), state="running", attempts=1)
 
     def test_a_timeout_is_the_value_of_the_step(self):
         queue = Queue(broker)
-        self.assertEqual(broker.wait(queue.start(), "at once", timeoutMs=0), "suspended")
-        self.assertEqual(broker.wait(queue.take(), "late", timeoutMs=90 * DAY), "suspended")
+        message = queue.start()
+        self.assertEqual(broker.wait(message, "at once", timeoutMs=0), "saved")
+        self.assertEqual(broker.wait(message, "late", timeoutMs=90 * DAY), "suspended")
         self.assertEqual(queue.job()["runAt"][:10], broker.sql("select (deliver_at at time zone 'UTC')::date "
                                                                f"from queen.log_timers where queue = '{queue.name}' "
                                                                "and deliver_at > now() + interval '89 days'"))
@@ -256,7 +259,7 @@ class Waiting(Case):
 
     def test_waiting_needs_an_unordered_queue(self):
         queue = Queue(broker, **ORDERED)
-        self.assertIn("ordering", broker.step(queue.start(), "wait", name="go")["error"])
+        self.assertIn("ordering", broker.step(queue.start(), **suspension("go"))["error"])
         self.assertEqual(queue.state(), "running")
 
     def test_queenctl(self):
@@ -266,12 +269,12 @@ class Waiting(Case):
         broker.post("/steps/children", **fence(message), name="rows", items=[queue.item("child")])
         broker.ack(queue.take(), "dlq", error="\x1b[2Jbroken")
         broker.wait(message, "go")
-        for arguments, pattern in [(["job"], r"(?s)waitsFor +go.*first.*1 of 1"),
-                                   (["job-children", "rows"], r"child.* dead .*broken")]:
-            text = broker.ctl(arguments[0], queue.name, "j", *arguments[1:]).stdout
+        for arguments, pattern in [(["show"], r"(?s)waitsFor +go.*first.*1 of 1"),
+                                   (["children", "rows"], r"child.* dead .*broken")]:
+            text = broker.ctl("jobs", arguments[0], queue.name, "j", *arguments[1:]).stdout
             self.assertRegex(text, pattern)
             self.assertNotRegex(text, "[\x1b\x9b]")
         for job, name, value, status in [("j", "a/b", "text", 0), ("j", "go", '{"n": 1}', 0), ("j", "go", "2", 1),
                                          ("unknown", "go", "2", 1)]:
-            self.assertEqual(broker.ctl("job-signal", queue.name, job, name, value).returncode, status)
+            self.assertEqual(broker.ctl("jobs", "signal", queue.name, job, name, value).returncode, status)
         self.assert_has(queue.steps(), go=("signal", {"n": 1}), **{"a/b": ("signal", "text")})

@@ -39,8 +39,7 @@ class Undecryptable(Case):
         message = queue.start()
         broker.save(message, "allowed", False)
         toggle_key(queue, "job_steps", "value")
-        for version in 1, 2:
-            self.assert_withheld(queue, f"/steps?version={version}")
+        self.assert_withheld(queue, "/steps")
         self.assert_has(broker.save(message, "allowed"), status="lost", code="undecryptable", value=None)
         toggle_key(queue, "job_steps", "value")
         self.assertEqual(queue.steps(), {"allowed": ("step", False)})
@@ -89,7 +88,7 @@ class Large(Case):
             return int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{broker.process.pid}/status").read_text())[1]) << 10
 
         def read(_):
-            status, text = broker.http("GET", f"/api/v1{queue.job_path()}/steps?version=2")
+            status, text = broker.http("GET", f"/api/v1{queue.steps_path()}")
             return status, len(text) // 1_000_000
 
         queue = Queue(broker)

@@ -127,7 +127,7 @@ class Lists(Case):
         path = f"/jobs/{queue.name}"
         self.assertEqual(broker.get(path, taskName="rare", count="true"),
                          {"count": 1, "states": {"waiting": 1}, "atLeast": False})
-        self.assertIn("oldest", broker.ctl("jobs", queue.name, "--state", "waiting").stdout)
+        self.assertIn("oldest", broker.ctl("jobs", "list", queue.name, "--state", "waiting").stdout)
         self.assertEqual(pages(path, "jobs", taskName="rare"), ["oldest"])
         self.assertEqual(column(broker.get(path, idPrefix="old")["jobs"], "jobId"), ["oldest"])
 
@@ -243,9 +243,9 @@ class Names(Case):
             broker.ack(queue.start(str(n), taskName=HOSTILE), "dlq" if n else "failed", taskName=HOSTILE,
                        errorType=HOSTILE, error=HOSTILE + "\0")
         eventually(lambda: broker.get("/tasks") and "failing" in queue.reasons())
-        for command in "jobs", "retrying", "failures", "task-stats", "dlq list", "why", "job":
+        for command in "jobs list", "retrying", "failures", "tasks stats", "dlq list", "why", "jobs show":
             with self.subTest(command):
-                text = broker.ctl(*command.split(), queue.name, *["0"] * (command == "job")).stdout
+                text = broker.ctl(*command.split(), queue.name, *["0"] * (command == "jobs show")).stdout
                 self.assertIn("<b>", text)
                 self.assertNotRegex(text, "[\0-\t\v-\x1f\x7f-\x9f]|\ny")
         metrics = eventually(lambda: re.findall(f'(?m)^queen_task_failing{{queue="{queue.name}".*',
@@ -254,7 +254,7 @@ class Names(Case):
 
     def test_the_list_of_consumers_shows_what_each_holds(self):
         for queue, tasks in (Queue(broker), ["mail"]), (Queue(broker, ordering="partition", ackMode="cumulative"), []):
-            queue.push("j", taskName="mail")
+            queue.push("j" if tasks else None, taskName="mail")
             for name in "busy", "idle":
                 broker.native("GET", f"/pop/queue/{queue.name}?consumerId={name}")
             rows = broker.get("/resources/search/consumers", queue=queue.name)["rows"]
@@ -275,32 +275,33 @@ class Queenctl(Case):
 
     def test_lists(self):
         queue = filled()
-        for arguments, pattern in [
-                (["jobs", "--task", "mail", "--state", "dead"], r"\A.*\n.*a3 .*mail .*\n\Z"),
-                (["jobs", "--id-prefix", "b", "--count"], r"\A3\b"), (["jobs", "--task", "", "--count"], r"\A2\b"),
-                (["retrying", "--error-type", "Refused"], r"\A.*\n.*a2.*\n\Z"), (["retrying", "--count"], r"\A3\b"),
-                (["failures"], r"mail +Timeout +1 +1 +took"), (["task-stats"], r"mail +0 +3\b")]:
-            with self.subTest(arguments):
-                self.assertRegex(self.ctl(arguments[0], queue.name, *arguments[1:]), pattern)
-                self.ctl(arguments[0], "unknown", status=0 if arguments[0] == "task-stats" else 1)
-        first = broker.ctl("jobs", queue.name, "--limit", "7")
+        for command, flags, pattern in [
+                ("jobs list", ["--task", "mail", "--state", "dead"], r"\A.*\n.*a3 .*mail .*\n\Z"),
+                ("jobs list", ["--id-prefix", "b", "--count"], r"\A3\b"),
+                ("jobs list", ["--task", "", "--count"], r"\A2\b"),
+                ("retrying", ["--error-type", "Refused"], r"\A.*\n.*a2.*\n\Z"), ("retrying", ["--count"], r"\A3\b"),
+                ("failures", [], r"mail +Timeout +1 +1 +took"), ("tasks stats", [], r"mail +0 +3\b")]:
+            with self.subTest(command, flags=flags):
+                self.assertRegex(self.ctl(*command.split(), queue.name, *flags), pattern)
+                self.ctl(*command.split(), "unknown", status=0 if command == "tasks stats" else 1)
+        first = broker.ctl("jobs", "list", queue.name, "--limit", "7")
         after = re.search(r"--after (\S+)", first.stdout + first.stderr)[1]
-        self.assertEqual(column(json.loads(self.ctl("jobs", queue.name, "--after", after, "--json"))["jobs"], "jobId"),
-                         ["a1"])
+        rest = json.loads(self.ctl("jobs", "list", queue.name, "--after", after, "--json"))
+        self.assertEqual(column(rest["jobs"], "jobId"), ["a1"])
 
     def test_commands(self):
         queue = filled()
-        self.ctl("jobs", queue.name, "--cancel", "--delete", status=2)
+        self.ctl("jobs", "list", queue.name, "--cancel", "--delete", status=2)
         self.ctl("retrying", queue.name, "--run", "--error", "100%")
-        self.ctl("jobs", queue.name, "--cancel", "--id-prefix", "c")
-        self.ctl("jobs", queue.name, "--delete", "--state", "completed")
+        self.ctl("jobs", "list", queue.name, "--cancel", "--id-prefix", "c")
+        self.ctl("jobs", "list", queue.name, "--delete", "--state", "completed")
         self.ctl("dlq", "purge", queue.name, "--task", "")
         self.ctl("dlq", "replay-all", queue.name, "--error-type", "Refused")
         self.assertEqual(due(queue, 2), "a1 b1")
         self.assertEqual((column(queue.dead_letters(), "jobId"), "b2" in states(queue)), (["a3"], False))
         queue.push("a3")
         self.ctl("dlq", "replay-all", queue.name, status=1)
-        self.ctl("jobs", queue.name, "--retry", "--task", "mail")
+        self.ctl("jobs", "list", queue.name, "--retry", "--task", "mail")
         self.assertEqual(due(queue, 2), "a2 a3")
 
     def test_a_command_covers_every_page(self):
@@ -310,5 +311,5 @@ class Queenctl(Case):
                                                    for message in queue.pop(batch=1100)])
         self.ctl("dlq", "replay-all", queue.name)
         self.assertEqual((queue.pending(), queue.dead_letters()), (1100, []))
-        self.ctl("jobs", queue.name, "--cancel")
+        self.ctl("jobs", "list", queue.name, "--cancel")
         self.assertEqual(queue.pending(), 0)

@@ -18,7 +18,7 @@ def setUpModule() -> None:
 @dataclass(eq=False)
 class Worker:
     version: int
-    id: str | None  # a worker of 0.3.0 has none, and cannot say that it has stopped
+    id: str
 
 
 class Model:
@@ -84,16 +84,20 @@ class RandomDeploys(Declared):
 
     def repeat(self, worker: Worker) -> None:
         options, applies = self.model.versions[worker.version], self.model.declare(worker)
-        if applies and self.model.newest > 1 and self.choose.random() < 0.2:  # a worker of 0.2.0 starts
+        reported: set[str] = set()  # to a producer, which is the first to change these values
+        if applies and self.model.newest > 1 and self.choose.random() < 0.2:  # a producer has other values
             self.declare_once({"maxRunning": 77, "rate": "1/s"})
+            reported = self.warned_of() & self.model.ended
             self.set_timer("@yearly")
         self.assertEqual(self.declare(options, worker=worker.id) != "waiting", applies)
-        self.assertEqual({name for name in VALUES if f" {name}=" in str(self.warnings)}, self.model.ended,
-                         self.warnings)
+        self.assertEqual(self.warned_of() | reported, self.model.ended, self.warnings)
         self.schedule(f"{worker.version} 0 29 2 *", worker.id)
         self.check()
         for name, value in (options or {}).items():
             self.assertEqual(f"{name} is" in self.detail, value != self.model.options()[name], self.detail)
+
+    def warned_of(self) -> set[str]:
+        return {name for name in VALUES if f" {name}=" in str(self.warnings)}
 
     def check(self) -> None:
         self.assert_options(**self.model.options())
@@ -106,7 +110,7 @@ class RandomDeploys(Declared):
             options = choose.choice([None, *versions])
         if options not in versions:
             versions.append(options)
-        self.running.append(Worker(versions.index(options), str(uuid.uuid4()) if choose.random() < 0.8 else None))
+        self.running.append(Worker(versions.index(options), str(uuid.uuid4())))
         self.repeat(self.running[-1])
 
     def drain(self) -> None:
@@ -118,9 +122,8 @@ class RandomDeploys(Declared):
             self.stop_cleanly(self.running.pop(self.choose.randrange(len(self.running))))
 
     def stop_cleanly(self, worker: Worker) -> None:
-        if worker.id:
-            self.stop(worker.id)
-            del self.model.silence[worker]
+        self.stop(worker.id)
+        del self.model.silence[worker]
         self.check()
 
     def kill(self) -> None:
@@ -149,6 +152,8 @@ class RandomDeploys(Declared):
             self.queue.configure(**change)
         else:
             self.replace(**change)
-            overrides = {"maxRunning": overrides.get("maxRunning")}  # a replacement keeps the limits
+            overrides = {kept: overrides.get(kept) for kept in ("maxRunning", ENCRYPTION)}
+            if name == ENCRYPTION and not change[name]:  # a replacement cannot switch it off
+                change = {}
         self.model.overrides = {name: value for name, value in (overrides | change).items() if value is not None}
         self.check()

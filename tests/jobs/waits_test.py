@@ -23,10 +23,6 @@ def signal(name, **fields):
     return {"name": name, "signals": [name], **fields}
 
 
-def listing(queue, job="j"):
-    return broker.get(queue.job_path(job) + "/steps", version=2)
-
-
 def send_list(message, items, last=True, first=0, list_id=None):
     return broker.post("/steps/children", **fence(message), name="all", list=list_id or str(uuid.uuid4()), first=first,
                        last=last, items=items)
@@ -67,11 +63,10 @@ class Waits(Case):
         self.assertEqual(broker.get(f"/jobs/{queue.name}", count="true")["count"], 1)
         self.assert_has(broker.get(queue.path)["totals"], total=1)
 
-    def test_a_released_library_stops_at_a_saved_failure(self):
+    def test_a_saved_failure_is_listed(self):
         queue = Queue(broker)
         broker.step(queue.start(), "save", name="card", kind="failure", value={})
-        self.assertEqual(broker.get(queue.job_path() + "/steps")["status"], "lost")
-        self.assertEqual(column(listing(queue)["steps"], "kind"), ["failure"])
+        self.assertEqual(column(queue.listing()["steps"], "kind"), ["failure"])
 
 
 class Lists(Case):
@@ -114,11 +109,11 @@ class Lists(Case):
         self.assertEqual(broker.status("POST", queue.job_path() + "/retry", forget=["unknown"]), 400)
         limited = broker.using("read-write", [queue.name])
         self.assertEqual(limited.status("POST", queue.job_path() + "/retry", children=True), 403)
-        self.assertEqual(broker.ctl("job-retry", queue.name, "j", "--forget", "wrong", "--children").returncode, 0)
+        self.assertEqual(broker.ctl("jobs", "retry", queue.name, "j", "--forget", "wrong", "--children").returncode, 0)
         self.assertEqual(wait(queue.take(), JOIN)["status"], "suspended")
         broker.ack(children.take())
         self.assert_has(wait(queue.take(), JOIN)["steps"][0]["value"], completed=1, dead=0)
-        self.assertEqual(column(listing(queue)["steps"], "name"), ["kept", "all"])
+        self.assertEqual(column(queue.listing()["steps"], "name"), ["kept", "all"])
 
 
 class DeadAndCancelledJobs(Case):

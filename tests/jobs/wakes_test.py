@@ -36,7 +36,7 @@ class Statements(WakeCase):
         def chat():
             self.assertEqual(self.send(1)[0], 200)
             held = self.queue.take()
-            broker.get(self.queue.job_path() + "/steps")
+            self.queue.listing()
             self.assertEqual(broker.step(held, "await", waits=RECEIVE)["steps"][0]["value"], 1)
             self.assertEqual(broker.step(held, "continue")["status"], "suspended")
             result = broker.step(self.queue.take(), "await", waits=RECEIVE, suspend=True)
@@ -50,7 +50,8 @@ class Statements(WakeCase):
 
     def test_a_large_message_is_read_again_and_keeps_its_payload(self):
         held = self.resumed("x" * 5000)
-        self.assertEqual(self.extra_reads(lambda: broker.wait(held, "nap", timeoutMs=1)), {"segment_at": 1})
+        self.assertEqual(self.extra_reads(lambda: broker.wait(held, "nap")), {"segment_at": 1})
+        self.queue.signal("nap")
         self.assertEqual(self.queue.take()["data"], "x" * 5000)
 
 

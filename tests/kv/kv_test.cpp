@@ -53,6 +53,25 @@ TEST_F(KvTest, ValuesKeepTheirBytesInReadsAndConflicts) {
     EXPECT_TRUE(has(kv(op("get", "a")), "'found':false"));
 }
 
+// PostgreSQL logs the message, detail, hint and context of an error.
+TEST_F(KvTest, AFailedRequiredConditionLeavesNoValueInTheLog) {
+    kv(put("k", "'secret'"));
+    sql.script(R"sql(
+        create function pg_temp.logged() returns text language plpgsql as $$
+        declare detail text; hint text; context text;
+        begin
+            perform queen.kv_apply_v2((select tenant_id from queen.kv),
+                '[{"op":"check","ns":"n","key":"k","expect":0,"ttl":0,"required":true}]');
+        exception when sqlstate 'QKV00' then
+            get stacked diagnostics detail = pg_exception_detail, hint = pg_exception_hint,
+                                    context = pg_exception_context;
+            return concat(sqlerrm, detail, hint, context);
+        end $$)sql");
+    const auto logged = sql.one("select pg_temp.logged()");
+    EXPECT_THAT(logged, HasSubstr("exists"));
+    EXPECT_THAT(logged, testing::Not(testing::ContainsRegex("secret|736563726574")));
+}
+
 TEST_F(KvTest, AKeyExpiresOnTimeAndIncrDoesNotExtendIt) {
     kv(put("k"));
     set_clock("9.5");
@@ -185,7 +204,7 @@ TEST_F(KvTest, ConcurrentPutsShareAStatementAndTheHighestVersionWins) {
 
 TEST_F(KvTest, ACheckOfAMissingKeyBlocksAPutUntilItCommits) {
     sql.script("begin");
-    sql.query("select queen.kv_apply_v1($1, $2)",
+    sql.query("select queen.kv_apply_v2($1, $2)",
               {kDefaultTenant, as_json("[" + op("check", "k", "'expect':0") + "]")});
     http.start("POST", kKv, as_json("[" + put("k") + "]"));
     await_blocked(1);

@@ -188,7 +188,7 @@ class Conditions(unittest.TestCase):
     def test_a_missing_key_is_marked_logged_and_found_by_doctor(self):
         queue = self.encrypted()
         rotated = self.second_broker(f"encryption: {{key: {NEW_KEY}}}")
-        self.assertTrue(rotated.take(queue)["undecryptable"])
+        self.assertEqual(rotated.http("GET", f"/api/v1/pop/queue/{queue}")[0], 503)
         self.expect([(queue, "undecryptable", "decryption_keys")], at=rotated)
         eventually(lambda: re.search(f"no configured key decrypts.*{queue}", rotated.log()))
 

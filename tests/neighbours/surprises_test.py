@@ -43,7 +43,7 @@ class Surprises(unittest.TestCase):
         self.assertEqual(broker.native("POST", "/configure", request)["reset"],
                          {"leaseTime": 30, "retentionEnabled": True})
         self.assertNotIn("reset", broker.native("POST", "/configure", request))
-        result = broker.ctl("configure", broker.queue(**options), "retryLimit=5")
+        result = broker.ctl("queues", "configure", broker.queue(**options), "retryLimit=5", "--replace")
         self.assertRegex(result.stdout + result.stderr, "(?s)reset.*leaseTime.*retentionEnabled")
 
     def test_workers_that_start_together_all_get_messages(self):

@@ -1,6 +1,14 @@
 """What a token can reach."""
+import base64
+import json
+import subprocess
+import tempfile
+import threading
 import unittest
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
+from support.broker import Broker
 from support.checked_broker import CheckedBroker
 from support.tokens import SECRET, bearer
 
@@ -8,7 +16,7 @@ from support.tokens import SECRET, bearer
 def setUpModule():
     global broker
     broker = CheckedBroker(f"auth: {{enabled: true, secret: {SECRET}, queues_claim: groups, "
-                           "require_queues_claim: true, require_tenant_claim: true}")
+                           "require_tenant_claim: true}")
 
 
 def token(role="read-write", **claims):
@@ -21,15 +29,22 @@ class Tokens(unittest.TestCase):
                                ({"groups": ["mine.*"]}, 403), ({"groups": ["a", "*"]}, 200)]:
             self.assertEqual(broker.call("GET", "/resources/queues", None, token(**claims))[0], status, claims)
 
-    def test_config_check_warns_of_unsafe_settings(self):
+    def test_config_check_reports_unsafe_settings(self):
         config = broker.folder / "check.yaml"
-        for text, words in [("queues_claim: groups", "require_queues_claim"),
-                            ("tenant_claim: org", "require_tenant_claim"),
-                            ("secret: '${NAME}'", "file:PATH or the variable JWT_SECRET"),
-                            ("jwks_url: 'http://127.example.com/keys'", "does not use TLS")]:
+        for text, status, words in [
+                (f"secret: {SECRET}", 1, "auth.enabled is not set"),
+                ("enabled: true, secret: '${NAME}'", 1, "was not expanded"),
+                ("enabled: true, algorithm: auto, audience: queen, jwks_url: 'http://127.example.com/keys'", 0,
+                 "does not use TLS")]:
             config.write_text(f"auth: {{{text}}}")
-            checked = broker.ctl("config", "check", config)
-            self.assertIn(words, checked.stdout + checked.stderr)
+            checked = broker.ctl("config", "check", "--other-host", config)
+            self.assertEqual(checked.returncode, status, checked.stderr)
+            self.assertIn(words, checked.stderr)
+
+    def test_a_scraper_reads_only_the_metrics(self):
+        for headers, status in [({}, 401), (token("metrics"), 200), (token("metrics", groups=["mine.*"]), 403)]:
+            self.assertEqual(broker.http("GET", "/metrics/prometheus", None, headers)[0], status)
+        self.assertEqual(broker.call("GET", "/messages", None, token("metrics"))[0], 403)
 
     def test_a_limited_token_uses_only_its_own_labels(self):
         mine = token(groups=["mine.*"])
@@ -53,3 +68,42 @@ class Tokens(unittest.TestCase):
                 ("POST", "/consumer-groups/audit/queues/jobs/seek", {"toEnd": True}, 403),
                 ("POST", "/transaction", {"positions": [position]}, 403), ("DELETE", "/dlq?queue=jobs", None, 403)]:
             self.assertEqual(broker.call(method, path, body, worker)[0], status, path)
+
+
+def encode(data: bytes) -> str:
+    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
+
+
+class PublishedKeys(unittest.TestCase):
+    def openssl(self, *arguments: str) -> bytes:
+        return subprocess.check_output(["openssl", *arguments], cwd=self.folder)
+
+    def publish(self, name: str) -> dict[str, str]:
+        """Adds a key to the set, and returns the header of a token that it has signed."""
+        self.openssl("genpkey", "-algorithm", "ed25519", "-out", name)
+        public = self.openssl("pkey", "-in", name, "-pubout", "-outform", "DER")[-32:]
+        self.keys.append({"kty": "OKP", "crv": "Ed25519", "kid": name, "x": encode(public)})
+        parts = {"alg": "EdDSA", "kid": name}, {"role": "admin", "aud": "queen"}
+        signed = ".".join(encode(json.dumps(part).encode()) for part in parts)
+        (self.folder / "signed").write_text(signed)
+        signature = self.openssl("pkeyutl", "-sign", "-rawin", "-inkey", name, "-in", "signed")
+        return {"Authorization": f"Bearer {signed}.{encode(signature)}"}
+
+    def test_the_first_request_with_a_new_key_succeeds(self) -> None:
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        keys = self.keys = []
+
+        class Provider(BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                self.send_response_only(200)
+                self.end_headers()
+                self.wfile.write(json.dumps({"keys": keys}).encode())
+
+        provider = self.enterContext(ThreadingHTTPServer(("127.0.0.1", 0), Provider))
+        threading.Thread(target=provider.serve_forever, args=[0.05]).start()
+        self.addCleanup(provider.shutdown)
+        self.publish("old")
+        other = Broker("auth: {enabled: true, algorithm: auto, audience: queen, "
+                       f"jwks_url: 'http://127.0.0.1:{provider.server_port}/keys'}}", beside=broker)
+        self.addCleanup(other.close)
+        self.assertEqual(other.http("GET", "/status", None, self.publish("new"))[0], 200)

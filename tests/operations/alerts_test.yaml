@@ -271,7 +271,7 @@ tests:
               summary: No worker of mail knows the task digest.
               description: >-
                 Deploy a worker that has the task, or give a renamed task an alias.
-                Run `queenctl workers` to see the workers.
+                Run `queenctl workers list` to see the workers.
       - eval_time: 5m
         alertname: QueenTaskCrashing
         exp_alerts:

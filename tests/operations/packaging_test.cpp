@@ -120,6 +120,24 @@ TEST(Packaging, TheServiceConfigurationIsValid) {
     EXPECT_EQ(shell("queenctl config check queen.yaml"), "queen.yaml: no errors\n");
 }
 
+TEST(Packaging, AnUpgradeRestartsTheServiceOnlyIfItCanStart) {
+    const TempDirectory folder;
+    // The end of postinst runs in a shell that stands in for the broker and for systemd.
+    const std::string script = R"sh(
+        export PATH FILE=$1/queen.yaml
+        printf 'listen: 0.0.0.0:6632\ndatabase: host=localhost\ndata: %s\n' "$1" >"$FILE"
+        bash -c '
+            systemctl() { [ "$1" != show ] || echo $$; }
+            runuser() { shift 3; "$@"; }
+            deb-systemd-invoke() { echo "invoked $1"; }
+            eval "$0"' "$(sed -n '\|^if . -d /run/systemd|,$p' debian/postinst |
+                          sed "s|/run/systemd/system|/|; s|/etc/queen/queen.yaml|$FILE|")")sh";
+    EXPECT_THAT(shell(script, folder.path()),
+                AllOf(HasSubstr("auth.enabled is not set"), Not(HasSubstr("invoked"))));
+    EXPECT_THAT(shell("export JWT_ENABLED=false" + script, folder.path()),
+                HasSubstr("invoked restart"));
+}
+
 TEST(Packaging, TheProgramsReportTheSameVersion) {
     const auto broker = shell("queend --version");
     EXPECT_THAT(broker, testing::ContainsRegex(

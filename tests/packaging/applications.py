@@ -2,7 +2,7 @@
 import contextlib
 import itertools
 import json
-import logging
+import os
 import subprocess
 import sys
 import threading
@@ -15,15 +15,16 @@ import psycopg
 from botocore.exceptions import BotoCoreError, ClientError, ConnectionClosedError
 from psycopg.types.json import Jsonb
 
-from deployment import scratch
-from queen_broker import App, QueenError
+from deployment import ROOT, scratch
 from shards import by_header, by_host
 from support.waiting import eventually
 
 MAX_WAIT = 3  # seconds that an enqueue may take outside an outage
 PACE = 0.05  # seconds between the messages of a producer
 
-logging.getLogger("queen_broker").setLevel(logging.ERROR)  # it warns of every retry
+
+class LibraryError(Exception):
+    """The library's producer has reported an error, or has exited."""
 
 
 def enqueue(connection, tenant, name):
@@ -50,7 +51,7 @@ class Producer:
             name, edges, began = f"{self._kind} {number}", self._outage_edges, time.monotonic()
             try:
                 send(name)
-            except (BotoCoreError, ClientError, QueenError, psycopg.Error) as error:
+            except (BotoCoreError, ClientError, LibraryError, psycopg.Error) as error:
                 problem = repr(error)
                 self.rejected += 1
             else:
@@ -78,6 +79,7 @@ class Applications:
         self._folder = scratch(test)
         (self._folder / "ran").touch()
         self._database, self._database_lock = None, threading.Lock()
+        self._library_lock = threading.Lock()
         self.producers = []
         self._others = []  # confirmed jobs that no Producer sent
 
@@ -88,28 +90,30 @@ class Applications:
         self.producers.append(self.sql)
         self.advance()
 
-    def start_clients(self):
-        """Starts the applications that use the proxy."""
-        url = f"http://{self.test.proxy.address}"
+    def start_clients(self, libraries: Path = ROOT / "clients") -> None:
+        """Starts the applications that use the proxy, with the Python library in `libraries`."""
         bearer = by_host(self.tenant)["Authorization"].removeprefix("Bearer ")
+
+        def start(program: str, argument: object) -> subprocess.Popen[str]:
+            process = self.test.enterContext(subprocess.Popen(
+                [sys.executable, "-B", Path(__file__).with_name(program),
+                 f"http://{self.test.proxy.address}", bearer, self.tenant, str(argument)],
+                env=os.environ | {"PYTHONPATH": str(libraries / "python/src")},
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+            self.test.addCleanup(process.kill)
+            return process
+
         for _ in range(2):
-            worker = subprocess.Popen([sys.executable, Path(__file__).with_name("worker.py"),
-                                       url, bearer, self.tenant, self._folder])
-            self.test.addCleanup(worker.wait)
-            self.test.addCleanup(worker.kill)
-        app = App(url, token=bearer, tenant=self.tenant, push_timeout=2 * MAX_WAIT)
-        self.test.addCleanup(app.close)
-        self._task = app.task(queue="tasks", name="record", remote=True)(lambda name: None)
-        self.library = Producer(self.test, "library", self._task.enqueue)
+            start("worker.py", self._folder)
+        self._library_process = start("producer.py", 2 * MAX_WAIT)
+        self._library_process.stdout.readline()
+        self.library = Producer(self.test, "library", self._enqueue_with_library)
         self.test.sqs(self.tenant).create_queue(QueueName="events")
-        self.sqs = self.sqs_producer("sqs")
+        self.sqs = self.sqs_producer("sqs", self.test.sqs(self.tenant))
         self.producers += [self.library, self.sqs]
         self.advance()
 
-    def sqs_producer(self, kind, at=None):
-        """`at` is the tenant whose host name it uses."""
-        sqs = self.test.sqs(self.tenant, at)
-
+    def sqs_producer(self, kind, sqs):
         def send(name):
             try:
                 sqs.send_message(QueueUrl="events", MessageBody=name)
@@ -117,6 +121,13 @@ class Applications:
                 sqs.send_message(QueueUrl="events", MessageBody=name)
 
         return Producer(self.test, kind, send)
+
+    def _enqueue_with_library(self, name: str) -> None:
+        with self._library_lock:
+            print(name, file=self._library_process.stdin, flush=True)
+            response = self._library_process.stdout.readline()
+        if response != "\n":
+            raise LibraryError(response.strip() or "producer.py has exited")
 
     def _enqueue_in_sql(self, name):
         with self._database_lock:
@@ -140,7 +151,7 @@ class Applications:
         """Returns once a worker runs it. Calling the result lets the job finish."""
         hold = self._folder / "hold long"
         hold.touch()
-        self._task.enqueue("long")
+        self._enqueue_with_library("long")
         self.expect("long")
         eventually(lambda: "long" in self.runs())
         return hold.unlink

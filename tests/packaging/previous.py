@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-COMMIT = "05fbc96ba352dafc75d72019e9c794c61ed8976f"  # 0.6.0
+COMMIT = "097c35a1eda9863f03daaa448741fc932a092547"  # 0.7.0
 
 
 def export(folder, *paths):

@@ -10,6 +10,7 @@ import re
 import subprocess
 import tarfile
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from unittest import mock
 
 import psycopg
@@ -17,8 +18,10 @@ import psycopg
 import previous
 from applications import MAX_WAIT, PACE, Applications, Load
 from deployment import ROOT, Proxy, scratch
-from shards import ACME, DEFAULT, GLOBEX, OPERATOR, ShardTest, by_header, configuration
+from shards import ACME, GLOBEX, NAMES, OPERATOR, ShardTest, by_header, configuration
 from shops import Shop, Shops
+from support.aws import sqs_client
+from support.tokens import SECRET
 from support.waiting import eventually
 
 
@@ -43,15 +46,15 @@ class ProcedureTest(ShardTest):
         self.absent = Proxy(self).address  # nothing listens there
         self.backup = scratch(self) / "backup"
 
-    def start(self, database):
+    def start(self, database, libraries=ROOT / "clients"):
         self.broker = self.start_broker(database, ACME, GLOBEX)
         self.start_proxy([self.broker.address] * 2, [self.absent] * 2)
         url = database.url if database else self.broker.conninfo
-        self.acme = self.start_applications(ACME, url)
+        self.acme = self.start_applications(ACME, url, libraries)
 
-    def start_applications(self, tenant, database):
+    def start_applications(self, tenant, database, libraries=ROOT / "clients"):
         applications = Applications(self, tenant)
-        applications.start_clients()  # first, so that the library creates the queue
+        applications.start_clients(libraries)  # first, so that the library creates the queue
         applications.start_sql(database)
         return applications
 
@@ -163,8 +166,9 @@ class Upgrade(ProcedureTest):
         self.acme.verify()
 
     def test_beside_a_broker_of_the_previous_release(self):
+        libraries = previous.libraries(Path(os.environ["QUEEN_CLIENTS_WORK"]))
         with mock.patch.dict(os.environ, QUEEND=previous.broker()):
-            self.start(self.a)
+            self.start(self.a, libraries)
         shops = Shops(self, ACME)
         shops.each(Shop.start, f"http://{self.proxy.address}")
         load = Load(self, self.broker, ACME)
@@ -232,8 +236,8 @@ class Move(ProcedureTest):
         self.start(self.a)
         acme, old = self.acme, self.broker
         globex = self.start_applications(GLOBEX, self.a.url)
-        # This client has a host name that keeps leading to the old shard.
-        stray = acme.sqs_producer("stray", at=DEFAULT)
+        # This client bypasses the proxy, so it keeps reaching the old shard.
+        stray = acme.sqs_producer("stray", sqs_client(old.url, NAMES[ACME], SECRET))
         eventually(lambda: stray.confirmed)
         finish_job = acme.start_long_job()
         transaction = acme.open_transaction()

@@ -10,10 +10,11 @@ from urllib.parse import urlsplit
 
 from deployment import ROOT, Proxy
 from support.broker import Broker
+from support.tokens import SECRET
 
-SECURED = """
-auth: {enabled: true, secret: 0123456789abcdef0123456789abcdef}
-sqs: {keys: [{id: dummy, secret: dummy, role: admin}]}
+SECURED = f"""
+auth: {{enabled: true, secret: {SECRET}}}
+sqs: {{keys: [{{id: dummy, secret: {SECRET}, role: admin}}]}}
 """
 
 
@@ -80,7 +81,7 @@ class Sqs(unittest.TestCase):
     def test_nginx_serves_it_without_the_prefix(self):
         proxy = Proxy(self)
         proxy.start_nginx(servers())
-        sqs = proxy.sqs("dummy", "dummy")
+        sqs = proxy.sqs("dummy", SECRET)
         url = sqs.create_queue(QueueName="jobs")["QueueUrl"]
         self.assertEqual(url, f"http://{proxy.address}/000000000000/jobs")
 
@@ -106,6 +107,6 @@ class Sqs(unittest.TestCase):
              "-noenc", "-subj", "/CN=queen", "-addext", "subjectAltName=IP:127.0.0.1",
              "-keyout", pem + ".key", "-out", pem], check=True, capture_output=True)
         proxy.start_haproxy("haproxy.cfg", {**servers(), ":8080": f":8080 ssl crt {pem}"})
-        sqs = proxy.sqs("dummy", "dummy", scheme="https", verify=pem)
+        sqs = proxy.sqs("dummy", SECRET, scheme="https", verify=pem)
         self.assertEqual(sqs.create_queue(QueueName="tls")["QueueUrl"],
                          f"https://{proxy.address}/000000000000/tls")

@@ -116,7 +116,8 @@ TEST_P(Proxy, KeepsTheMetricsAndTheTenantHeaderFromClients) {
     for (const char* path : {"/metrics", "/metrics/prometheus", "/%6detrics/prometheus"}) {
         EXPECT_EQ(get(path).status, 403) << path;
     }
-    EXPECT_EQ(push("q", {{"x-queen-tenant", "00000000-0000-0000-0000-000000000002"}}).status, 201);
+    EXPECT_EQ(push("q", {{"x-queen-tenant", "00000000-0000-0000-0000-000000000002"}}).status, 400);
+    EXPECT_EQ(push("q").status, 201);
     EXPECT_THAT(Api(broker->port()).pop("q", "wait=true").ids(), ElementsAre("a"));
 }
 
@@ -150,12 +151,12 @@ TEST_F(ProxyTest, NginxAsksForAPasswordWithoutBlockingTokens) {
     EXPECT_EQ(push("q", password).status, 401);
 }
 
-TEST_F(ProxyTest, WithoutAProxyTheMetricsCanRequireAToken) {
+TEST_F(ProxyTest, WithoutAProxyTheMetricsRequireAToken) {
     auto options = broker_options(url);
-    options.config += "auth: {enabled: true, skip_paths: [/health], secret: " + kSecret + "}\n";
+    options.config += "auth: {enabled: true, secret: " + kSecret + "}\n";
     const BrokerProcess direct(options);
     HttpClient http(direct.port());
-    const Headers token{{"Authorization", "Bearer " + token_of_role("read-only", kSecret)}};
+    const Headers token{{"Authorization", "Bearer " + token_of_role("metrics", kSecret)}};
     for (const char* path : {"/metrics", "/metrics/prometheus"}) {
         EXPECT_EQ(http.get(path).status, 401);
         EXPECT_EQ(http.request("GET", path, "", token).status, 200);

@@ -29,6 +29,8 @@ inside() {
 
 echo "The broker alone, with its embedded database and an unknown uid"
 "${buildah[@]}" run --user 54321:54322 broker -- bash -euo pipefail -c "
+    { timeout 120 $(command_of broker) 2>&1 || true; } | grep 'auth.enabled is not set'
+    export JWT_ENABLED=false
     coproc $(command_of broker)
     broker=\$COPROC_PID
     grep -m1 'queend ready' <&\${COPROC[0]}

@@ -30,7 +30,7 @@ def by_header(tenant):
 
 def configuration(tenants, database=None):
     url = f'database: {{url: "{database.url}"}}' if database else ""
-    keys = [{"id": NAMES[tenant], "secret": "dummy", "role": "admin", "tenant": tenant}
+    keys = [{"id": NAMES[tenant], "secret": SECRET, "role": "admin", "tenant": tenant}
             for tenant in tenants]
     return f"""{MESH}
 {url}
@@ -89,7 +89,7 @@ class ShardTest(unittest.TestCase):
         return [message["data"] for message in popped.get("messages", [])]
 
     def sqs(self, tenant, at=None):
-        return self.proxy.sqs(NAMES[tenant], "dummy", host(at or tenant))
+        return self.proxy.sqs(NAMES[tenant], SECRET, host(at or tenant))
 
     def assert_tenants(self, database, *tenants):
         self.assertCountEqual(

@@ -39,8 +39,8 @@ set_tests_properties(project.broken_copies_follow_the_code PROPERTIES LABELS uni
 add_test(NAME project.python_types
   COMMAND /usr/bin/python3 -m mypy --config-file tests/project/mypy.ini --cache-dir "${CMAKE_CURRENT_BINARY_DIR}/mypy"
           .ci/first-failures tools tools/check-skips tools/lint tools/update-reference tools/version tests/docs/generated_test.py
-          tests/support tests/project/lint_test.py tests/released/run tools/reference/python
-          tests/project/stale_test.py tests/docs/site_test.py tests/released/releases.py
+          tests/support tests/project/lint_test.py tools/reference/python
+          tests/project/stale_test.py tests/docs/site_test.py
           tests/clients/harness/forking.py tests/clients/harness/fork_server.py
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 set_tests_properties(project.python_types PROPERTIES LABELS unit TIMEOUT 300)

@@ -8,9 +8,9 @@ from pathlib import Path
 
 TOOLS = Path(__file__).resolve().parents[2] / "tools"
 SLOW = {
-    "upgrade": ["packaging.previous_broker", "packaging.procedures", "released.0.10.0.python",
+    "upgrade": ["packaging.previous_broker", "packaging.procedures", "previous_programs_slow",
                 "sql_on_postgresql_18"],
-    "slow": ["http_stress", "packaging.shards", "released.0.9.0.python", "released.consumers"],
+    "slow": ["http_stress", "packaging.shards"],
     "files": ["project.each_file_compiles", "project.tidy_finds_nothing"],
     "image": ["container_image"],
 }
@@ -26,14 +26,13 @@ ENTRY = """add_test({0} sh -c "echo {0} >>build/ran; test ! -e build/{0} || . bu
 class CheckRelease(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="release checks ")))
-        for folder in ("build", "tools", "tests/released"):
+        for folder in ("build", "tools"):
             (self.root / folder).mkdir(parents=True)
         for name in ("check-release", "lib.sh"):
             shutil.copy(TOOLS / name, self.root / "tools")
         entries = "".join(ENTRY.format(name) for names in SLOW.values() for name in names)
         for name, text in {"test": TEST, "CTestTestfile.cmake": entries,
-                           ".gitignore": "build\nTesting\n", "tests/released/0.9.0.toml": "",
-                           "tests/released/0.10.0.toml": ""}.items():
+                           ".gitignore": "build\nTesting\n"}.items():
             (self.root / name).write_text(text)
         (self.root / "test").chmod(0o755)
         for arguments in (["init"], ["config", "user.name", "test"],

@@ -47,7 +47,7 @@ class FirstStart(unittest.TestCase):
         (self.root / "hold").touch()
         found = self.start("run").communicate()[0].split()
         eventually((self.root / "held").exists)
-        queenctl = self.start("build/release/bin/queenctl", "queues")
+        queenctl = self.start("build/release/bin/queenctl", "queues", "list")
         self.assertIn("waiting for another build", queenctl.stderr.readline())
         return found, queenctl
 
@@ -56,7 +56,7 @@ class FirstStart(unittest.TestCase):
         configured = re.findall(r"path: (\w+)\.so", (ROOT / "config/queen.yaml").read_text())
         self.assertCountEqual(found, ["queend", "queenctl", "fairshare", *configured])
         (self.root / "hold").unlink()
-        self.assertRegex(queenctl.communicate()[0], r"(?s)^queues\n.*shipped_plugins")
+        self.assertRegex(queenctl.communicate()[0], r"(?s)^queues list\n.*shipped_plugins")
 
     def test_queenctl_reports_a_failed_build_and_tries_again(self):
         _, queenctl = self.start_broker_and_queenctl()

@@ -57,6 +57,7 @@ class Layers(unittest.TestCase):
         self.check_no_cycles([each for each in imports if not each[2]])
         for subject in ("jobs", "worker"):
             self.check_no_cycles(inside(root / subject, imports))
+        self.check_no_cycles(inside(root / "protocol", imports), more_than=5)
 
         def worker_layer(file: Path) -> float:
             folder, *rest = file.relative_to(root / "worker").parts
@@ -67,8 +68,9 @@ class Layers(unittest.TestCase):
     def check_order(self, imports: list[Import], layer: Callable[[Path], float]) -> None:
         self.assertEqual([f"{a} imports {b}" for a, b, _ in imports if layer(a) < layer(b)], [])
 
-    def check_no_cycles(self, imports: list[Import]) -> None:
-        self.assertGreater(len(imports), 100)
+    def check_no_cycles(self, imports: list[Import], more_than: int = 100) -> None:
+        """`more_than` imports must have been found, or the search for them is broken."""
+        self.assertGreater(len(imports), more_than)
         order = TopologicalSorter[Path]()
         for file, imported, _ in imports:
             order.add(file, imported)

@@ -211,8 +211,10 @@ TEST_F(Reload, AnInvalidFileChangesNothingAndFailsConfigCheckAndStartupToo) {
         {extra("x", "mesh.so", "peers: 'localhost:99999'"), "plugin 'x': peers"},
         {extra("x", "meshpg.so", "heartbeat: 60s"), "plugin 'x': dead_threshold"},
         {"auth: {enabled: true, algorithm: RS256, public_key: garbage}\n", "auth.public_key"},
-        {"auth: {enabled: true, algorithm: RS256, jwks_url: 'https://localhost:x/'}\n",
-         "auth.jwks_url"},
+        {"auth: {enabled: true, algorithm: RS256, audience: q, jwks_url: 'https://localhost:x/'}\n",
+         "auth.jwks_url: is not a valid URL"},
+        {"listen: 0.0.0.0:6632\n", "but auth.enabled is not set"},
+        {extra("x", "mesh.so", "listen: '*', peers: '127.0.0.1:9'"), "but no secret is set"},
         {"auth: {skip_paths: [\"/\\_\"]}\n", "auth.skip_paths"},
         {"spool: {directory: /dev/null}\n", "/dev/null"},
         {extra("hotlist", "hotlist.so", "shards: 0"), "plugin 'hotlist': shards"},
@@ -236,6 +238,19 @@ TEST_F(Reload, AnInvalidFileChangesNothingAndFailsConfigCheckAndStartupToo) {
     EXPECT_EQ(cost("sqlscan"), 2);
     write(route_to("sqlscan"));
     EXPECT_EQ(command("reload").output, "No changes.\n");
+}
+
+TEST_F(Reload, FailsWhileASecurityOptionNeedsARestart) {
+    start();
+    for (const std::string& yaml : {"auth: {enabled: true, secret: " + std::string(32, 's') + "}\n",
+                                    "encryption: {key: " + std::string(64, 'a') + "}\n"}) {
+        write(yaml);
+        const auto result = command("reload");
+        EXPECT_FALSE(result.succeeded()) << yaml;
+        EXPECT_THAT(result.output, HasSubstr("are not in effect; restart the broker"));
+    }
+    write("");
+    EXPECT_TRUE(command("reload").succeeded());
 }
 
 TEST_F(Reload, TheDiffSeparatesAppliedChangesFromThoseThatNeedARestart) {

@@ -5,13 +5,14 @@ import { QueueDoesNotExist, SQS } from '@aws-sdk/client-sqs';
 import { Consumer } from 'sqs-consumer';
 import { Broker } from '../support/broker.mjs';
 import { eventually } from '../support/eventually.mjs';
+import { SECRET } from '../support/tokens.mjs';
 
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
 
 const limit = { timeout: 60_000 };
 const config = `
-auth: {enabled: true, secret: 0123456789abcdef0123456789abcdef}
-sqs: {keys: [{id: dummy, secret: dummy, role: read-write}]}`;
+auth: {enabled: true, secret: ${SECRET}}
+sqs: {keys: [{id: dummy, secret: ${SECRET}, role: read-write}]}`;
 let broker, sqs;
 
 const connect = (secretAccessKey) =>
@@ -19,7 +20,7 @@ const connect = (secretAccessKey) =>
 
 before(async () => {
   broker = await Broker.start({ config });
-  sqs = connect('dummy');
+  sqs = connect(SECRET);
 }, limit);
 
 after(async () => {

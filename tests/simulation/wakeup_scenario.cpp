@@ -105,9 +105,10 @@ void WakeupScenario::end_delivery() {
     leases_.erase(chosen);
     excuse_peers_of(broker, cluster_.now());
     if (is_unordered() && std::ranges::count(tracked_, lease.job.id) > 0 && chance(30)) {
-        send(
-            {broker, "POST", "/steps",
-             R"({"items":[{"op":"wait","name":"go","timeoutMs":15000,)" + lease.job.fence + "}]}"});
+        send({broker, "POST", "/steps",
+              R"({"items":[{"op":"await","suspend":true,"waits":[{"name":"go","signals":["go"],)"
+              R"("sleep":true,"timeoutMs":15000}],)" +
+                  lease.job.fence + "}]}"});
     } else if (chance(30)) {
         ack("failed", delay);
     } else if (is_individual() && chance(12)) {

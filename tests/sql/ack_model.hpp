@@ -95,7 +95,8 @@ struct Model {
                  prior_at = kNone, consumed = 0;
     std::optional<std::string> worker; ///< "": a retry delay
     int until = 0, charged = 0, attempts = 0, prior_attempts = 0;
-    std::string letters; ///< "offset x retries", in the order of filing
+    std::string letters;                         ///< "offset x retries", in the order of filing
+    std::map<std::int64_t, std::string> implied; ///< completed only by a later ack; their leases
 
     bool live() const { return worker && until > now; }
     bool held() const { return live() && batch_end != kNone; }
@@ -177,9 +178,46 @@ struct Model {
         std::int64_t acked = 0, head = kNone;
         bool dropped = false, released = false, freed = false, covered = false;
         std::size_t noop = 0, stale = 0, unresolved = 0;
+        Offsets late;     ///< the dead letters of late nacks, which are due first
         Offsets letters;  ///< that are due
         Offsets rejected; ///< places of items
     };
+
+    using Items = std::vector<std::pair<std::int64_t, Word>>;
+
+    /// Applies the first acks of implied messages. @return the number of nacks that it has filed
+    std::size_t ack_late(const Items& items, const std::optional<std::string>& by, int unbrought,
+                         Answer& answer) {
+        std::map<std::int64_t, std::size_t> nacks;
+        for (const auto& [at, word] : items) {
+            if (implied.contains(at) && by.value_or(implied.at(at)) == implied.at(at)) {
+                nacks[at] += word == Word::completed ? 0U : 1U;
+            }
+        }
+        std::size_t filed = 0;
+        for (const auto& [at, count] : nacks) {
+            if (count > 0) {
+                answer.late.push_back(at);
+                if (unbrought + 1 == static_cast<int>(answer.late.size())) {
+                    continue;
+                }
+                letters += std::to_string(at) + "x0 ";
+            }
+            filed += count;
+            implied.erase(at);
+        }
+        return filed;
+    }
+
+    /// The last offset that an ack can reach without a live lease.
+    std::int64_t reach(const Items& items) const {
+        auto last = std::max(committed, batch_end);
+        while (last + 1 < messages &&
+               std::ranges::count(items, last + 1, &Items::value_type::first)) {
+            ++last;
+        }
+        return last;
+    }
 
     /// `have`: whether a letter can be brought, by its number among those that are due.
     Answer ack(const std::vector<std::pair<std::int64_t, Word>>& items,
@@ -189,6 +227,7 @@ struct Model {
             answer.error = "consumer not found";
             return answer;
         }
+        const std::size_t late_nacks = ack_late(items, by, unbrought, answer);
         if (by && !(held() && worker == by)) {
             // Sent again: all of it was completed, lately.
             const bool repeated =
@@ -202,7 +241,7 @@ struct Model {
             }
             return answer;
         }
-        const auto last = held() ? batch_end : messages - 1;
+        const auto last = held() ? batch_end : reach(items);
         std::map<std::int64_t, Word> named; // the strongest word of each position
         std::int64_t highest = committed;
         for (auto [at, word] : items) {
@@ -226,6 +265,7 @@ struct Model {
                 highest = word == Word::completed ? std::max(highest, at) : highest;
             }
         }
+        answer.noop -= late_nacks;
         bool passed = false, stopped = false;
         std::int64_t to = committed, charge = kNone;
         for (auto at = committed + 1; at <= last && !stopped; ++at) {
@@ -244,7 +284,7 @@ struct Model {
                 charge = at;
                 stopped = true;
             } else if (item->second == Word::dlq || dead_letters) {
-                if (unbrought == static_cast<int>(answer.letters.size())) {
+                if (unbrought == static_cast<int>(answer.late.size() + answer.letters.size())) {
                     for (std::size_t i = 0; i < items.size(); ++i) {
                         if (items[i].first == at && (items[i].second == Word::dlq ||
                                                      (items[i].second == Word::failed &&
@@ -275,6 +315,11 @@ struct Model {
         answer.released = ends && worker && *worker != "";
         answer.freed = waits && ends && (charge == kNone || delay == 0);
         answer.acked = to - committed;
+        for (auto at = committed + 1; at <= to; ++at) {
+            if (!named.contains(at)) {
+                implied[at] = worker.value_or("");
+            }
+        }
         if (ends || to > committed) {
             settle(to, ends, passed, charge);
         }
@@ -295,6 +340,7 @@ struct Model {
 
     void seek(std::int64_t to) {
         end_lease();
+        implied.clear();
         committed = to;
         charged = attempts = prior_attempts = 0;
         retry_offset = attempt_at = prior_at = kNone;

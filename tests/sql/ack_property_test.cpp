@@ -33,7 +33,7 @@ const Breaks kBreaks{
     {"expired",
      {"boolean := queen._is_leased(p_cursor, v_now)", "boolean := p_cursor.batch_end IS NOT NULL"}},
     {"owner", {"AND NOT (p_held AND p_cursor.worker_id = v_lease)", "AND NOT p_held"}},
-    {"half_done", {"IF v_plan.missing THEN", "IF false THEN"}},
+    {"half_done", {"IF v_plan.missing OR NOT", "IF NOT"}},
     {"unasked", {"missing := o_plan.missing OR NOT v_nack.available", "missing := false"}},
     {"stays", {"rejected := v_nack.pos;\n            EXIT;", "rejected := v_nack.pos;"}},
     {"delay", {"WHEN v_delayed THEN v_plan.charge IS NOT NULL", "WHEN v_delayed THEN true"}},
@@ -43,8 +43,7 @@ const Breaks kBreaks{
     {"run_expired",
      {"SELECT queen._is_leased_by(p_cursor, p_worker, p_now)",
       "SELECT p_cursor.worker_id = p_worker"}},
-    {"run_implied",
-     {"queen._first_open(k, p.log_start) < a.first OR NOT isempty(k.implied)", "false"}},
+    {"run_implied", {"CASE WHEN bool_or(k.open < a.first)", "CASE WHEN false"}},
     {"handed_back", {"attempt_count = c.prior_attempt_count,", "attempt_count = c.attempt_count,"}},
 };
 
@@ -88,13 +87,15 @@ public:
                 {kDefaultTenant, partition_, by, first, last, once});
             if (!result.empty()) {
                 result += session().one("select c::text from queen.log_consumers c");
+                result += session().one("select coalesce(string_agg(i::text, '' order by "
+                                        "i.last_offset), '') from queen.log_implied i");
             }
             session().script("rollback");
             return result;
         };
         const auto lean =
             effect("unnest(queen._complete(array[tests.completion($2, 'g', $3, $4, $5, "
-                   "$1)], $6, queen._clock(), false))");
+                   "$1)], queen._clock(), false)) where $6::bool is not null");
         const bool holds = model_.held() && model_.worker == by && first > model_.committed &&
                            last <= model_.batch_end;
         RC_ASSERT(lean.empty() != holds);
@@ -186,7 +187,9 @@ private:
             if (last) {
                 asked.erase(asked.begin() + static_cast<std::ptrdiff_t>(missing));
             } else {
-                RC_ASSERT(asked == want.letters);
+                Offsets due = want.late;
+                due.insert(due.end(), want.letters.begin(), want.letters.end());
+                RC_ASSERT(asked == due);
             }
             got = ack(acks, asked, last);
         }
@@ -263,6 +266,7 @@ private:
             "retry_offset = null, attempt_offset = null, attempt_count = 0, "
             "prior_attempt_offset = null, prior_attempt_count = 0",
             {to});
+        session().script("delete from queen.log_implied");
     }
 
     void act(const Settings& settings) {

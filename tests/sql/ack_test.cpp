@@ -161,10 +161,11 @@ TEST_F(AckByHash, AHashThatOccursTwiceTakesItsPositionsInOrder) {
               "true");
 }
 
-TEST_F(AckByHash, ALeaselessAckMovesTheCursorAnywhereAboveIt) {
+TEST_F(AckByHash, ALeaselessAckMovesTheCursorOnlyOverTheMessagesThatItNames) {
     push("q", "p", {"a", "b", "c"});
     pop({.budget = 1, .auto_ack = true});
-    EXPECT_EQ(member(ack({{"c", "completed"}}, ""), "acked"), "2");
+    EXPECT_EQ(member(ack({{"c", "completed"}}, ""), "acked"), "0");
+    EXPECT_EQ(member(ack({{"b", "completed"}, {"c", "completed"}}, ""), "acked"), "2");
     EXPECT_EQ(state(), "2 - 0");
 }
 

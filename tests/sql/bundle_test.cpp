@@ -1,4 +1,4 @@
-// Several segments in one append, and the split of a stored segment.
+// Several segments in one append.
 #include "sql/sql_fixture.hpp"
 
 namespace queen::test {
@@ -32,9 +32,6 @@ protected:
         return sql.one("select tests.push_one('q', 'p', $1, $2, -1, " + kBundle + ") ->> 'status'",
                        {ids.size(), hashes});
     }
-    std::string split() {
-        return "queen.log_split_segment_v1('" + pid() + "', 0, 5, '2030-01-01Z', " + kBundle + ")";
-    }
 };
 
 TEST_F(Bundle, IsStoredWholeOrNotAtAll) {
@@ -47,41 +44,12 @@ TEST_F(Bundle, IsStoredWholeOrNotAtAll) {
     EXPECT_EQ(push("q", "p", {"new", "d", "z"}), "duplicate 1:3 2:11");
 }
 
-TEST_F(Bundle, ReplacesAStoredSegmentOnce) {
-    push("q", "p", {"a", "b", "c", "d", "e", "f"});
-    clock(5);
-    EXPECT_TRUE(sql.yes("select " + split()));
-    EXPECT_FALSE(sql.yes("select " + split()));
-    EXPECT_EQ(segments(), "0-1:aa 2-3:b 4-5:ccc");
-    EXPECT_EQ(totals(), "3 6");
-    EXPECT_TRUE(sql.yes("select max(created_at) = '2030-01-01Z' from queen.log_segments"));
-    EXPECT_EQ(push("q", "p", {"e"}), "duplicate 0:4");
-}
-
-TEST_F(Bundle, ReplacesASegmentOfAnEarlierRelease) {
-    push("q", "p", {"a", "b", "c", "d", "e", "f"});
-    sql.script("select tests.separate_hashes()");
-    EXPECT_TRUE(sql.yes("select " + split()));
-    EXPECT_EQ(sql.integer("select count(*) from tests.hash_rows()"), 3);
-    EXPECT_EQ(push("q", "p", {"e"}), "duplicate 0:4");
-}
-
 TEST_F(Bundle, KeepsWhatIsKnownAboutRepeatedIds) {
-    push("q", "p", {"a", "b", "c", "d", "e", "f"});
-    sql.script("select " + split());
+    append("abcdef");
     append("uvwxyz");
     EXPECT_EQ(sql.integer("select count(*) from queen.log_segments "
                           "where distinct_since = created_at - interval '1 hour'"),
               6);
-}
-
-TEST_F(Bundle, ASplitInTheMiddleOfAClaimDoesNotChangeItsBatch) {
-    push("q", "p", {"a", "b", "c", "d", "e", "f"});
-    ASSERT_EQ(pop({.budget = 3, .auto_ack = true}), "0+0*3");
-    const std::string read = "RETURN QUERY";
-    const auto split_and_read = "PERFORM " + split() + "; " + read;
-    mutate({"claim_results", read.c_str(), split_and_read.c_str()});
-    EXPECT_EQ(pop({.budget = 2}), "2+1*1 4+0*1");
 }
 
 } // namespace

@@ -18,7 +18,7 @@ TEST_F(Configure, EchoesEveryOptionAndCreatesNoPartition) {
     const std::string answer = set(R"({"namespace": "n", "task": "t", "leaseTime": 12})");
     EXPECT_EQ(sql.one("select $1::jsonb - 'queueId' - 'options'", {answer}),
               R"({"task": "t", "queue": "q", "storage": "segments", "namespace": "n", )"
-              R"("configured": true, "partitionId": null, "unsetOptions": ["retryDelay", "ttl"]})");
+              R"("configured": true, "partitionId": null, "unsetOptions": ["retryDelay"]})");
     EXPECT_EQ(member(answer, "queueId"), sql.one("select id from queen.queues"));
     EXPECT_EQ(option(answer, "leaseTime"), "12");
     EXPECT_EQ(sql.integer("select count(*) from queen.log_partitions"), 0);
@@ -46,9 +46,6 @@ TEST_F(Configure, OptionsAndDefaultsAreThoseOfTheModel) {
     for (const QueueOption& declared : queue_options()) {
         const std::string name(declared.name);
         EXPECT_EQ(option(response, name), default_text(declared)) << name;
-        EXPECT_EQ(member(response, "unsetOptions").find(json::quoted(name)) != std::string::npos,
-                  declared.only_if_set)
-            << name;
         if (!declared.alias.empty()) {
             EXPECT_EQ(option(response, std::string(declared.alias)), default_text(declared));
         }
@@ -91,7 +88,8 @@ TEST_F(Configure, ReplaceKeepsExactlyTheOptionsThatTheModelDeclares) {
         EXPECT_EQ(member(response, "storedOnly").empty(), declared.unused.empty()) << name;
         EXPECT_EQ(option(set("{}", name), name), declared.kept_by_replace ? changed : fallback)
             << name;
-        EXPECT_EQ(option(set(start + "null}", name), name), fallback) << name;
+        EXPECT_EQ(option(set(start + "null}", name), name), declared.needs_key ? changed : fallback)
+            << name;
     }
 }
 
@@ -126,7 +124,7 @@ TEST_F(Configure, ReplaceResetsWhatIsAbsentAndMergeKeepsIt) {
     answer = set(R"({"mode": "merge", "leaseTime": null, "namespace": null, "retryDelay": null})");
     EXPECT_EQ(option(answer, "leaseTime") + "," + option(answer, "retryLimit") + "," +
                   option(answer, "retryDelay") + "," + member(answer, "namespace"),
-              "300,9,1000,");
+              "300,9,0,");
     set(R"({"mode": "replace", "completedRetentionSeconds": 7})");
     answer = set(R"({"mode": "merge"})");
     EXPECT_EQ(sql.one("select $1::jsonb -> 'options' = ($2::jsonb -> 'options' || "
@@ -163,6 +161,53 @@ TEST_F(Configure, RetryDelayAndTtlAreNullUntilTheyAreSet) {
     EXPECT_EQ(stored(), "1000-");
     set(R"({"ttl": 6})");
     EXPECT_EQ(stored(), "-6");
+}
+
+TEST_F(Configure, OptionsThatAreWrittenBackChangeNothing) {
+    const std::string stored = "select to_jsonb(q) from queen.queues q";
+    for (const char* options : {"{}", R"({"retryDelay": 0})", R"({"retryDelay": 7, "ttl": 9})"}) {
+        for (const char* mode : {"merge", "replace"}) {
+            const auto copy = sql.one("select ($1::jsonb -> 'options') - 'maxQueueSize' || "
+                                      "jsonb_build_object('mode', $2::text)",
+                                      {set(options), mode});
+            const auto before = sql.one(stored);
+            EXPECT_EQ(member(set(copy), "configured"), "true");
+            EXPECT_EQ(sql.one(stored), before) << options << mode;
+        }
+    }
+}
+
+TEST_F(Configure, AnUnsetRetryDelayReadsAsTheDelayThatABackoffMultiplies) {
+    EXPECT_EQ(option(set(R"({"retryBackoff": 2})"), "retryDelay"), "1000");
+    EXPECT_EQ(option(set(R"({"retryBackoff": 1})"), "retryDelay"), "0");
+}
+
+TEST_F(Configure, OnlyAMergeSwitchesEncryptionOffAndTheQueueRemembersIt) {
+    const std::string stored =
+        "select concat(encryption_enabled, has_ciphertext) from queen.queues";
+    set("{}");
+    EXPECT_EQ(sql.one(stored), "ff");
+    set(R"({"encryptionEnabled": true})");
+    for (const char* options :
+         {"{}", R"({"encryptionEnabled": false})", R"({"mode": "merge", "leaseTime": 5})"}) {
+        EXPECT_EQ(option(set(options), "encryptionEnabled"), "true") << options;
+    }
+    set(R"({"mode": "merge", "encryptionEnabled": false})");
+    EXPECT_EQ(sql.one(stored), "ft");
+}
+
+TEST_F(Configure, ARedriveQueueInheritsEncryptionOnlyIfItIsCreated) {
+    const auto open = [&](const std::string& target) {
+        set(R"({"encryptionEnabled": true, "redriveQueue": ")" + target + "\"}");
+        sql.script("select queen.open_redrive_queue_v1(tenant_id, name) from queen.queues "
+                   "where name = 'q'");
+        return sql.one(
+            "select concat(encryption_enabled, has_ciphertext) from queen.queues where name = $1",
+            {target});
+    };
+    EXPECT_EQ(open("missing"), "tt");
+    set("{}", "existing");
+    EXPECT_EQ(open("existing"), "ft");
 }
 
 // K37

@@ -18,7 +18,7 @@ namespace {
 
 const Breaks kBreaks{
     {"registered", {"WHERE p.id = p_pid AND m.partition_name = ''", "WHERE false"}},
-    {"slowest", {"min(coalesce(CASE WHEN p_but_runs", "max(coalesce(CASE WHEN p_but_runs"}},
+    {"slowest", {"min(least(g.committed", "max(least(g.committed"}},
     {"whole", {"g.end_offset <= p_upto", "g.base_offset <= p_upto"}},
     {"younger", {"g.created_at < p_all_cutoff", "g.created_at <= p_all_cutoff"}},
     {"completed_younger", {"g.created_at < p_completed_cutoff", "true"}},
@@ -29,7 +29,7 @@ const Breaks kBreaks{
     {"first_push", {"CASE WHEN p.segment_count = 0 THEN w.at", "CASE WHEN false THEN w.at"}},
     {"first_short_push", {"CASE WHEN l.segment_count = 0 THEN v_at", "CASE WHEN false THEN v_at"}},
     {"books", {"segment_count = p.segment_count - f.segments", "segment_count = 0"}},
-    {"shared_slowest", {"min(g.committed) AS upto", "max(g.committed) AS upto"}},
+    {"shared_slowest", {"queen._completed_to(w.id, v_now) c", "(SELECT 1000000000 AS upto) c"}},
     {"shared_more", {"WHEN f.more THEN false", "WHEN f.more THEN true"}},
 };
 

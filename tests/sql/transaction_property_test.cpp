@@ -20,8 +20,8 @@ const Breaks kBreaks{
     {"batch_acks", {"p_failed := p_failed || v_lost;", ""}},
     {"batch_partly", {"IF v_lost && v_stored", "IF false"}},
     {"batch_segments", {"CONTINUE WHEN (p_segments[i]).unit = ANY (p_failed);", ""}},
-    {"once", {"v_acks.offsets || v_acks.late);", "v_acks.offsets);"}},
-    {"implied", {"AND p_cursor.implied @> v_offsets[i]", ""}},
+    {"once", {"queen._set_of(p_screened.late) - v_unread", "v_unread"}},
+    {"implied", {"p_once AND v_late[i] IS NOT NULL", "p_once AND v_outcomes[i] = 'noop'"}},
     {"undelivered", {"WHEN p_once THEN 'undelivered'", "WHEN false THEN 'undelivered'"}},
     {"refused", {"    RAISE EXCEPTION 'QTXN: % acks refused'", "RETURN; RAISE EXCEPTION '%'"}},
     {"holder", {"WHEN c.holder = ANY (v_named)", "WHEN c.holder IS NOT NULL"}},
@@ -50,19 +50,24 @@ struct Cursor {
     std::int64_t committed = -1, batch_end = -1; ///< batch_end -1: none
     std::string worker;                          ///< "": none
     std::int64_t expires = 0;
-    std::int64_t charged = -1;      ///< the highest offset that has used a retry
-    std::set<std::int64_t> implied; ///< completed only by the ack of a later message
-    std::string implied_lease;
+    std::int64_t charged = -1;                   ///< the highest offset that has used a retry
+    std::map<std::int64_t, std::string> implied; ///< completed only by a later ack; their leases
+
+    /// The latest of these leases that still has implied messages, or "".
+    std::string implying_lease(const std::set<std::string>& leases) const {
+        std::string latest;
+        for (const auto& [at, lease] : implied) {
+            latest = leases.contains(lease) ? lease : latest;
+        }
+        return latest;
+    }
 
     /// Moves the cursor, and remembers the messages that it passes without an ack of their own.
     void advance(std::int64_t to, const std::set<std::int64_t>& named) {
-        std::erase_if(implied, [&](std::int64_t at) { return named.contains(at); });
+        std::erase_if(implied, [&](const auto& entry) { return named.contains(entry.first); });
         for (auto at = committed + 1; at <= to; ++at) {
             if (!named.contains(at)) {
-                if (std::exchange(implied_lease, worker) != worker) {
-                    implied.clear();
-                }
-                implied.insert(at);
+                implied[at] = worker;
             }
         }
         if (to >= charged || (batch_end >= 0 && to >= batch_end)) {
@@ -106,6 +111,7 @@ std::string settle(Model& model, const std::vector<Ack>& acks, const std::string
     const auto& messages = model.messages[static_cast<std::size_t>(acks[0].lane)];
     std::int64_t completed = cursor.committed;
     std::map<std::int64_t, int> signals; // 1 dlq, 2 failed, 3 retry
+    bool late_nack = false;
     for (const auto& ack : acks) {
         const auto at = std::find(messages.begin(), messages.end(), ack.id);
         const auto position = at - messages.begin();
@@ -116,10 +122,11 @@ std::string settle(Model& model, const std::vector<Ack>& acks, const std::string
         const bool nacked_before =
             ack.word == "retry" || (ack.word == "failed" && position <= cursor.charged);
         if (position <= cursor.committed) {
-            if (ack.word != "completed" || !cursor.implied.contains(position) ||
-                (!worker.empty() && worker != cursor.implied_lease)) {
+            if (!cursor.implied.contains(position) ||
+                (!worker.empty() && worker != cursor.implied.at(position))) {
                 return "QTXN";
             }
+            late_nack = late_nack || ack.word != "completed";
         } else if (lost || (cursor.batch_end < 0 && nacked_before)) {
             return "QTXN";
         } else if (ack.word == "completed") {
@@ -129,6 +136,14 @@ std::string settle(Model& model, const std::vector<Ack>& acks, const std::string
             const auto place = signals.try_emplace(position, rank).first;
             place->second = std::min(place->second, rank);
         }
+    }
+    for (auto at = std::max(cursor.committed, cursor.batch_end) + 1; at < *named.rbegin(); ++at) {
+        if (!named.contains(at)) { // it was never delivered
+            return "QTXN";
+        }
+    }
+    if (late_nack) {
+        return "QDLQ";
     }
     auto to = cursor.committed;
     bool stopped = false;
@@ -186,12 +201,13 @@ std::string run(Model& model, const Script& script) {
         }
         if (worker.empty() && !leases.empty()) {
             const Cursor& at = cursor->second;
-            worker = model.held(at) && leases.contains(at.worker) ? at.worker : at.implied_lease;
+            worker = model.held(at) && leases.contains(at.worker) ? at.worker
+                                                                  : at.implying_lease(leases);
             if (!leases.contains(worker)) {
                 return "QTXN";
             }
         }
-        if (worker == cursor->second.implied_lease) {
+        if (worker == cursor->second.implying_lease({worker})) {
             used_late.insert(worker);
         }
         calls[{ack.lane, ack.group, worker}].push_back(ack);
@@ -383,9 +399,9 @@ private:
         for (const auto cursors = model_.cursors; const auto& [key, cursor] : cursors) {
             if (!cursor.implied.empty() && pick(2) == 0) {
                 const auto& messages = model_.messages.at(static_cast<std::size_t>(key.first));
-                const auto& id = messages.at(static_cast<std::size_t>(*cursor.implied.begin()));
-                const Script late{
-                    .acks = {{key.first, key.second, cursor.implied_lease, id, "completed"}}};
+                const auto& [offset, lease] = *cursor.implied.begin();
+                const auto& id = messages.at(static_cast<std::size_t>(offset));
+                const Script late{.acks = {{key.first, key.second, lease, id, "completed"}}};
                 transaction(late);
                 transaction(late);
             }

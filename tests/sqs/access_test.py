@@ -1,6 +1,7 @@
 """Signatures, roles, tenants, the browser checks and the off switch."""
 import json
 import re
+from typing import Any
 from urllib.parse import urlencode
 
 from botocore.auth import SigV4Auth
@@ -12,30 +13,39 @@ from support.aws import sqs_client
 from support.broker import Broker
 from support.waiting import eventually
 
-SECURED = """
-auth: {enabled: true, secret: 0123456789abcdef0123456789abcdef}
+OTHER = "0199f0aa-0000-7000-8000-000000000002"
+SECURED = f"""
+auth: {{enabled: true, secret: {"t" * 32}}}
 sqs:
   keys:
-    - {id: admin, secret: a, role: admin}
-    - {id: worker, secret: w, role: read-write}
-    - {id: reader, secret: r, role: read-only}
-    - {id: writer, secret: p, role: write-only}
-    - {id: limited, secret: l, role: admin, queues: ["team-*"]}
-    - {id: stranger, secret: s, role: admin, tenant: 0199f0aa-0000-7000-8000-000000000002}
+    - {{id: admin, secret: {"a" * 32}, role: admin}}
+    - {{id: worker, secret: {"w" * 32}, role: read-write}}
+    - {{id: reader, secret: {"r" * 32}, role: read-only}}
+    - {{id: writer, secret: {"p" * 32}, role: write-only}}
+    - {{id: limited, secret: {"l" * 32}, role: admin, queues: ["team-*"]}}
+    - {{id: stranger, secret: {"s" * 32}, role: admin, tenant: {OTHER}}}
 """
 
 
 def setUpModule():
     Browsers.broker = Broker()
     Keys.broker = Broker(SECURED, beside=Browsers.broker)
-    Keys.sqs = sqs_client(Keys.broker.url, "admin", "a")
+    Keys.sqs = sqs_client(Keys.broker.url, "admin", "a" * 32)
     Browsers.sqs = sqs_client(Browsers.broker.url)
+
+
+def naming(tenant: str, *arguments: str) -> Any:
+    """A client that sends the tenant header."""
+    client = sqs_client(*arguments)
+    client.meta.events.register(
+        "before-sign.sqs", lambda request, **_: request.headers.add_header("x-queen-tenant", tenant))
+    return client
 
 
 class Keys(SqsTest):
     def test_a_request_needs_a_valid_signature(self):
-        self.assert_fails("InvalidClientTokenId", sqs_client(self.broker.url, "nobody", "a").list_queues)
-        self.assert_fails("SignatureDoesNotMatch", sqs_client(self.broker.url, "admin", "b").list_queues)
+        self.assert_fails("InvalidClientTokenId", sqs_client(self.broker.url, "nobody", "a" * 32).list_queues)
+        self.assert_fails("SignatureDoesNotMatch", sqs_client(self.broker.url, "admin", "b" * 32).list_queues)
         status, text = self.broker.http("GET", "/?Action=ListQueues")
         self.assertEqual(status, 403)
         self.assertIn("MissingAuthenticationToken", text)
@@ -50,13 +60,22 @@ class Keys(SqsTest):
         [message] = self.receive(url)
         self.assertEqual((message["Body"], message["Attributes"]["SenderId"]), ("a b+é", "admin"))
 
+    def test_a_policy_that_denies_is_rejected_because_nothing_enforces_it(self) -> None:
+        allow, deny = ({"Effect": effect, "Principal": "*", "Action": "sqs:*"} for effect in ("Allow", "Deny"))
+        url = self.create(Policy=json.dumps({"Statement": [allow]}))
+        for statement in deny, [allow, deny]:
+            policy = {"Policy": json.dumps({"Statement": statement})}
+            self.assert_fails("InvalidAttributeValue", self.create, **policy)
+            self.assert_fails("InvalidAttributeValue", self.sqs.set_queue_attributes, QueueUrl=url, Attributes=policy)
+            Browsers.sqs.set_queue_attributes(QueueUrl=url, Attributes=policy)  # without authentication
+
     def test_roles_limit_the_actions(self):
         url = self.create()
         calls = {"send_message": {"MessageBody": "m"}, "list_queue_tags": {}, "receive_message": {},
                  "purge_queue": {}, "delete_queue": {}}
         for key, secret, allowed in [
-                ("writer", "p", {"send_message"}), ("reader", "r", {"list_queue_tags"}),
-                ("worker", "w", {"send_message", "list_queue_tags", "receive_message"})]:
+                ("writer", "p" * 32, {"send_message"}), ("reader", "r" * 32, {"list_queue_tags"}),
+                ("worker", "w" * 32, {"send_message", "list_queue_tags", "receive_message"})]:
             client = sqs_client(self.broker.url, key, secret)
             for name, members in calls.items():
                 if name in allowed:
@@ -65,7 +84,7 @@ class Keys(SqsTest):
                     self.assert_fails("AccessDenied", getattr(client, name), QueueUrl=url, **members)
 
     def test_a_limited_key_reaches_only_its_queues(self):
-        limited = sqs_client(self.broker.url, "limited", "l")
+        limited = sqs_client(self.broker.url, "limited", "l" * 32)
         other = self.sqs.create_queue(QueueName="other")["QueueUrl"]
         arn = "arn:aws:sqs:us-east-1:000000000000:"
         members = {"QueueUrl": other, "QueueName": "other", "SourceArn": arn + "other"}
@@ -84,7 +103,7 @@ class Keys(SqsTest):
         self.assertFalse(limited.list_dead_letter_source_queues(QueueUrl=own[0]).get("queueUrls"))
         for destination, status in [("", 403), ("other", 403), ("team-b", 200)]:
             self.assertEqual(self.signed_status(
-                ("limited", "l"), "StartMessageMoveTask", SourceArn=arn + "team-a",
+                ("limited", "l" * 32), "StartMessageMoveTask", SourceArn=arn + "team-a",
                 **({"DestinationArn": arn + destination} if destination else {})), status)
 
         first = limited.list_queues(MaxResults=1)
@@ -105,7 +124,7 @@ class Keys(SqsTest):
     def test_administrative_actions_are_logged_with_their_key(self):
         url = self.sqs.create_queue(QueueName="audited")["QueueUrl"]
         self.send(url, "sesame")
-        self.assert_fails("AccessDenied", sqs_client(self.broker.url, "worker", "w").purge_queue, QueueUrl=url)
+        self.assert_fails("AccessDenied", sqs_client(self.broker.url, "worker", "w" * 32).purge_queue, QueueUrl=url)
         presigned = self.sqs.generate_presigned_url("delete_queue", {"QueueUrl": url}, HttpMethod="GET")
         self.assertEqual(self.broker.http("GET", presigned.removeprefix(self.broker.url))[0], 200)
         log = self.broker.folder / "log"
@@ -117,7 +136,7 @@ class Keys(SqsTest):
         url = self.sqs.create_queue(QueueName="same")["QueueUrl"]
         self.send(url, "m")
         [message] = self.receive(url)
-        stranger = sqs_client(self.broker.url, "stranger", "s")
+        stranger = sqs_client(self.broker.url, "stranger", "s" * 32)
         self.assertNotIn("QueueUrls", stranger.list_queues())
         self.assert_fails("NonExistentQueue", stranger.receive_message, QueueUrl=url)
         stranger.create_queue(QueueName="same")
@@ -125,8 +144,15 @@ class Keys(SqsTest):
                           ReceiptHandle=message["ReceiptHandle"])
         self.assertEqual(self.counts(url), (0, 1, 0))
 
+    def test_the_tenant_header_may_only_repeat_the_tenant_of_the_key(self):
+        self.assert_fails("InvalidParameterValue", naming(OTHER, self.broker.url, "admin", "a" * 32).list_queues)
+        naming(OTHER, self.broker.url, "stranger", "s" * 32).list_queues()
+
 
 class Browsers(SqsTest):
+    def test_another_tenant_is_rejected_without_tenancy(self):
+        self.assert_fails("InvalidParameterValue", naming(OTHER, self.broker.url).list_queues)
+
     def test_a_foreign_page_can_neither_post_a_form_nor_get(self):
         url = self.create()
         path, form = url.removeprefix(self.broker.url), "Action=SendMessage&MessageBody=m"

@@ -78,14 +78,6 @@ class Lifecycle(SqsTest):
         self.send(url, "m", MessageGroupId="g", MessageDeduplicationId="same")
         self.assertEqual(self.counts(url), (1, 0, 0))
 
-    def test_one_kind_of_encryption_replaces_the_other(self):
-        url = self.create(SqsManagedSseEnabled="true")
-        for change, wanted in [({"KmsMasterKeyId": "alias/k"}, ("false", "alias/k")),
-                               ({"SqsManagedSseEnabled": "true"}, ("true", None))]:
-            self.sqs.set_queue_attributes(QueueUrl=url, Attributes=change)
-            attributes = self.attributes(url)
-            self.assertEqual((attributes["SqsManagedSseEnabled"], attributes.get("KmsMasterKeyId")), wanted)
-
     def test_max_receive_count_defaults_to_ten(self):
         url = self.create(RedrivePolicy=json.dumps({"deadLetterTargetArn": self.attributes(self.create())["QueueArn"]}))
         self.assertEqual(json.loads(self.attributes(url)["RedrivePolicy"])["maxReceiveCount"], 10)

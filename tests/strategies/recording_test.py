@@ -96,7 +96,7 @@ class Recording(unittest.TestCase):
         self.assertEqual(header["source"], {"library": "limits.so", "options": {"rate": '["secret=5"]'}})
         self.assertEqual(header["workers"]["slots"], 12)
         self.assertIn("the plugin paced serves this queue",
-                      self.run_tool("limits", "paced", "--url", self.broker.url, program="queenctl"))
+                      self.run_tool("limits", "show", "paced", "--url", self.broker.url, program="queenctl"))
 
         _, header, _ = self.record("paced", "--hash-names")
         self.assertNotRegex(self.file.read_text(), "sec|paced")

@@ -34,8 +34,8 @@ class ScriptCase(Scenario):
         self.events = Events()
         self.addCleanup(self.events.close)
 
-    def reload(self, script):
-        (self.broker.folder / "policy.lua").write_bytes(script if isinstance(script, bytes) else script.encode())
+    def reload(self, script, encoding="utf-8"):
+        (self.broker.folder / "policy.lua").write_text(script, encoding)
         return self.broker.ctl("reload")
 
     def serve(self, script, backlogs=(), **options):
@@ -210,18 +210,20 @@ class Mistakes(ScriptCase):
         self.assertEqual(self.pop_keys(2), ["good", "slow"])
         self.assertIn("policy.lua:2: exceeded the budget of 50 ms", self.why())
 
-    def test_probable_mistakes_work_as_written_and_get_a_warning(self):
-        for script, warning in {
-                b"function share(key) return key.name:match('^(%a+)/(%d+)') end": "policy.lua:1: share has returned a",
-                b"\nfunction rank(key) return key.name == 'm\xfcller' and 0 or 1 end": "policy.lua:2: this line is not"
-                }.items():
-            with self.subTest(warning):
-                self.serve(script, {"acme/3": 1})
-                self.assertEqual(self.pop_keys(1), ["acme/3"])
-                self.assertEqual(self.broker.log().count(warning), 1)
-                result = self.broker.ctl("plugin", "test", str(self.broker.folder / "policy.lua"),
-                                         "--partitions", "acme/3")
-                self.assertEqual((result.returncode, result.stderr.count("warning: " + warning)), (0, 1), result)
+    def test_a_probable_mistake_works_as_written_and_gets_a_warning(self):
+        warning = "policy.lua:1: share has returned a"
+        self.serve("function share(key) return key.name:match('^(%a+)/(%d+)') end", {"acme/3": 1})
+        self.assertEqual(self.pop_keys(1), ["acme/3"])
+        self.assertEqual(self.broker.log().count(warning), 1)
+        result = self.broker.ctl("plugin", "test", str(self.broker.folder / "policy.lua"), "--partitions", "acme/3")
+        self.assertEqual((result.returncode, result.stderr.count("warning: " + warning)), (0, 1), result)
+
+    def test_a_script_that_is_not_utf8_is_rejected(self):
+        script = self.broker.folder / "latin.lua"
+        script.write_bytes("function rank(key) return key.name == 'müller' and 0 or 1 end".encode("cp1252"))
+        result = self.broker.ctl("plugin", "test", str(script))
+        self.assertNotEqual(result.returncode, 0)
+        self.assertIn("latin.lua is not UTF-8", result.stdout + result.stderr)
 
     def test_only_a_comment_hides_the_call_of_a_function(self):
         for call in ('return #"--" + one()', "return #'\\'--' + one()", "return #[=[]]--]=] + one()",
@@ -258,7 +260,7 @@ class Reloads(ScriptCase):
         script = "#!/usr/bin/lua\nfunction of(key) return key.name end\nfunction rank(key) return #of(key) end -- é\n"
         self.serve(script)
         for encoding, ending in itertools.product(("utf-8", "utf-8-sig", "utf-16"), ("\n", "\r\n")):
-            result = self.reload(script.replace("\n", ending).encode(encoding))
+            result = self.reload(script.replace("\n", ending), encoding)
             self.assertEqual((result.returncode, "policy" in result.stdout), (0, False), result)
         self.assertIn("policy.lua (new content)", self.reload(script + "-- more").stdout)
 

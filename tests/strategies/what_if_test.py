@@ -131,13 +131,13 @@ class WhatIf(unittest.TestCase):
         self.assertIn("a prefix must end with *", self.bench("--target", "a::p95=1s", status=2))
 
     def test_a_script_warns_of_hashed_names_and_of_its_own_mistakes(self):
-        (self.folder / "policy.lua").write_bytes("function rank(key)\nreturn #'müller' end".encode("cp1252"))
+        (self.folder / "policy.lua").write_text("\nfunction share(key) return key.name, '2' end")
         for name, is_hashed in {"0123456789abcdef": True, "acme": False}.items():
             self.write(jobs(name, 3), queue=name)
             errors = subprocess.run([BENCH, "what-if", self.file, "--try", "source=policy.lua"], cwd=self.folder,
                                     capture_output=True, text=True, check=True).stderr
             self.assertEqual("warning: the recording has hashed names" in errors, is_hashed)
-            self.assertIn("warning: policy.lua:2: this line is not UTF-8", errors)
+            self.assertIn("warning: policy.lua:2: share has returned a string as its second result", errors)
 
     def test_a_source_that_ignores_the_weights_gets_a_warning(self):
         (self.folder / "policy.lua").write_text("function share(key) return key.name, 1 end")

@@ -67,7 +67,7 @@ TEST_F(TlsBroker, QueenctlPushesAndPopsWithAClientCertificateAndALargeToken) {
     environment_["QUEEN_CERT_FILE"] = pem_path("client.crt");
     environment_["QUEEN_KEY_FILE"] = pem_path("client.key");
     const std::string payload(300'000, 'p');
-    EXPECT_EQ(queenctl({"push", "orders"}, payload).exit, Exit::ok);
+    EXPECT_EQ(queenctl({"push", "orders", "--raw"}, payload).exit, Exit::ok);
     const auto popped = queenctl({"pop", "orders", "--json", "--wait"});
     EXPECT_NE(popped.out.find(payload), std::string::npos) << popped.err;
 }
@@ -94,6 +94,17 @@ TEST_F(TlsBroker, AReloadReplacesTheCertificateOnlyWithAValidOne) {
     EXPECT_THAT(queenctl({"health"}).err, HasSubstr("IP address mismatch"));
     EXPECT_THAT(broker_->output(), testing::Not(HasSubstr("PRIVATE KEY")));
     EXPECT_EQ(broker_->stop(), 0);
+}
+
+TEST_F(TlsBroker, AReloadKeepsRequiringClientCertificates) {
+    start(kTls + "  client_ca: file:" + pem_path("ca.crt") + "\n");
+    const auto anonymous = environment_;
+    environment_["QUEEN_CERT_FILE"] = pem_path("client.crt");
+    environment_["QUEEN_KEY_FILE"] = pem_path("client.key");
+    configure(kTls + "auth: {enabled: true, secret: " + std::string(32, 's') + "}\n");
+    EXPECT_EQ(queenctl({"reload"}).exit, Exit::failed);
+    environment_ = anonymous;
+    EXPECT_THAT(queenctl({"health"}).err, HasSubstr("certificate required"));
 }
 
 TEST_F(TlsBroker, ChecksTheOriginOfBrowserRequests) {

@@ -13,7 +13,7 @@ from mkdocs.structure.pages import Page
 from mkdocs.structure.toc import AnchorLink, TableOfContents
 from mkdocs.utils import get_relative_url
 
-from manual import moved, navigation, search
+from manual import navigation, search
 from manual.contents import Contents, address
 from manual.document import Link
 
@@ -97,7 +97,6 @@ def on_page_content(_html: str, page: Page, **_: object) -> str:
 def on_post_build(config: MkDocsConfig) -> None:
     site = Path(config.site_dir)
     search.write_script(site, entries())
-    moved.write_redirects(site, contents().pages)
     shutil.copyfile(ROOT / "LICENSE", site / "LICENSE")
     shutil.copyfile(THEME_LICENCE, site / "assets/LICENSE")
     for name in ("404.html", "sitemap.xml", "sitemap.xml.gz"):  # they need the site's address

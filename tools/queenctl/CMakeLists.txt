@@ -9,7 +9,6 @@ add_library(queen_ctl STATIC
   config_commands.cpp
   csv_reader.cpp
   delivery_commands.cpp
-  format_check.cpp
   groups_commands.cpp
   dlq_commands.cpp
   freeze_commands.cpp

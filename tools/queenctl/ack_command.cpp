@@ -45,6 +45,9 @@ Result<Exit> ack(Session& session) {
     if (*delay && (status == "completed" || status == "dlq")) {
         return fail(Errc::invalid_argument, "--delay needs --status failed, retry or postponed");
     }
+    if (arguments.has("error") && status == "completed") {
+        return fail(Errc::invalid_argument, "--error needs --status failed, retry or dlq");
+    }
     std::string body;
     json::Writer out(body);
     out.begin_object();

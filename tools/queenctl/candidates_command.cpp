@@ -337,10 +337,8 @@ void print(std::ostream& out, json::Value root, const std::optional<Look>& befor
             [&](json::Value source) { return rate(before, now, to_plain(source["name"]), name); });
     }
     table.print(out);
-    if (root["routes"].is(json::Kind::array)) { // older brokers report neither routes nor costs
-        print_routes(out << "\n", root);
-        print_costs(out << "\n", root);
-    }
+    print_routes(out << "\n", root);
+    print_costs(out << "\n", root);
     for (std::size_t i = 0; i < root["routes"].size(); ++i) {
         if (const json::Value route = root["routes"].at(i);
             route["experiment"].is(json::Kind::object)) {

@@ -43,7 +43,7 @@ Result<std::string> read_pem(const std::string& path) {
     if (path.empty()) {
         return std::string();
     }
-    auto text = read_input(path, kMaxBytes);
+    auto text = read_input(path, kMaxBytes).and_then(decode_text);
     if (!text || text->empty()) {
         return fail(Errc::invalid_argument,
                     settings::shown(path) + " " + (text ? "is empty" : text.error().message));

@@ -71,19 +71,16 @@ Result<std::string> token_of(const Session& session) {
 
 std::span<const Command> commands() {
     static const std::array all{
-        Command{"push", "QUEUE [FILE|-]", "Push one message per line.",
-                "A line of valid JSON is sent unchanged. Any other line becomes a JSON string, and "
-                "empty\n"
-                "lines are skipped. Messages keep their input order within each partition. After "
-                "status\n"
-                "429, 5xx or a connection failure, the push is retried with the same transaction "
-                "ids so\n"
-                "that the broker can drop duplicates. Regular expressions use Perl syntax, and the "
-                "first\n"
-                "capture group supplies the value.\n"
-                "Exit status: 0 all stored, 1 some failed, 2 usage error, 3 broker unreachable,\n"
-                "130 interrupted after sending the lines read so far.",
-                kPushFlags, push},
+        Command{
+            "push", "QUEUE [FILE|-]", "Push one message per line.",
+            "Each line is JSON and is sent unchanged; --raw and --format csv take other input.\n"
+            "Empty lines are skipped. Messages keep their input order within each partition.\n"
+            "After status 429, 5xx or a connection failure, the push is retried with the same\n"
+            "transaction ids so that the broker can drop duplicates. Regular expressions use\n"
+            "Perl syntax, and the first capture group supplies the value.\n"
+            "Exit status: 0 all stored, 1 some failed, 2 usage error, 3 broker unreachable,\n"
+            "130 interrupted after sending the lines read so far.",
+            kPushFlags, push},
         Command{"pop", "[QUEUE]", "Consume messages and print them.",
                 "If QUEUE is omitted, --namespace or --task selects the queues.\n"
                 "Exit status: 0 messages, 1 rejected, 2 usage error, 3 broker unreachable, 4 no "
@@ -98,10 +95,11 @@ std::span<const Command> commands() {
                 "Extends, shortens or ends the lease. The queue must acknowledge individually.\n"
                 "Exit status: 0 all changed, 1 some rejected, 2 usage error, 3 broker unreachable.",
                 kLeaseFlags, change_lease},
-        Command{"queues", "", "List the queues.", "", {}, queues},
-        Command{"queue", "QUEUE", "Show one queue and its partitions.", "", kPageFlags, queue},
+        Command{"queues list", "", "List the queues.", "", {}, queues},
+        Command{"queues show", "QUEUE", "Show one queue and its partitions.", "", kPageFlags,
+                queue},
         Command{
-            "depth", "QUEUE", "Show the backlog of a queue.",
+            "queues depth", "QUEUE", "Show the backlog of a queue.",
             "PENDING messages are not yet delivered, PROCESSING messages are leased, and READY\n"
             "messages can be popped now. Without --group, the counts are those of the slowest\n"
             "consumer group, or of the default group if the queue has no others.",
@@ -130,14 +128,15 @@ std::span<const Command> commands() {
                 kDeleteGroupFlags, delete_group},
         Command{"lagging", "", "List the partitions in which a consumer group lags.", "",
                 kLaggingFlags, lagging},
-        Command{"seek", "GROUP QUEUE", "Move a consumer group to a time, an offset or the end.",
+        Command{"groups seek", "GROUP QUEUE",
+                "Move a consumer group to a time, an offset or the end.",
                 "Revokes the group's leases, resets its retry counts and wakes waiting consumers.\n"
                 "Specify --to-end, --offset N or --time TIME, for example 2026-11-03T09:15:27Z.",
                 kSeekFlags, seek},
-        Command{"subscription",
+        Command{"groups subscribe",
                 "GROUP TIME",
                 "Set a group's starting point in unread partitions.",
-                "Existing cursors do not change. Use seek to move them.",
+                "Existing cursors do not change. Use groups seek to move them.",
                 {},
                 subscription},
         Command{"candidates", "", "Show the routes, the sources and the results of experiments.",
@@ -150,7 +149,8 @@ std::span<const Command> commands() {
                 "",
                 "Make the broker reload its configuration file.",
                 "Applies changes to routes, candidate sources and the timer plugin, and lists the\n"
-                "changes that need a restart. An invalid file changes nothing.",
+                "changes that need a restart. An invalid file changes nothing. The exit status\n"
+                "is 1 while auth, sqs.keys, tls or encryption need a restart.",
                 {},
                 reload},
         Command{"mesh",
@@ -179,11 +179,11 @@ std::span<const Command> commands() {
                 {},
                 stats_refresh},
         Command{
-            "messages", "QUEUE", "List messages, newest first, without consuming them.",
+            "messages list", "QUEUE", "List messages, newest first, without consuming them.",
             "Lists the last hour unless --from or --to is given. DELIVERIES counts the attempts\n"
             "of each consumer group that has received a message and not finished it.",
             kMessagesFlags, messages},
-        Command{"tail", "QUEUE", "Print messages as they arrive, without consuming them.",
+        Command{"messages tail", "QUEUE", "Print messages as they arrive, without consuming them.",
                 "Runs until Ctrl-C. With --json, each message is one line.", kTailFlags, tail},
         Command{"dlq list", "[QUEUE]", "List dead letters, newest first.", "", kDlqListFlags,
                 dlq_list},
@@ -233,49 +233,50 @@ std::span<const Command> commands() {
             {},
             timers_switch},
         Command{
-            "configure", "QUEUE [OPTION=VALUE...]", "Create a queue or set its options.",
-            "Omitted options and labels are reset unless --merge is given. The command lists them\n"
-            "first, and asks for confirmation on a terminal. namespace=TEXT and task=TEXT set the\n"
-            "labels. See docs/reference/http/schemas.md for the options.",
+            "queues configure", "QUEUE [OPTION=VALUE...]", "Create a queue or set its options.",
+            "Omitted options and labels keep their values. --replace lists and resets them, and\n"
+            "asks for confirmation on a terminal. namespace=TEXT and task=TEXT set the labels.\n"
+            "See docs/reference/http/schemas.md for the options.",
             kConfigureFlags, configure},
-        Command{"job", "QUEUE ID", "Show the state, errors, steps and result of a tracked job.", "",
-                kJobFlags, show_job},
-        Command{"job-log", "QUEUE ID", "Show the stored log of a tracked job.",
+        Command{"jobs show", "QUEUE ID",
+                "Show the state, errors, steps and result of a tracked job.", "", kJobFlags,
+                show_job},
+        Command{"jobs log", "QUEUE ID", "Show the stored log of a tracked job.",
                 "With --json, each line is one JSON object.", kJobLogFlags, job_log},
         Command{
-            "job-cancel",
+            "jobs cancel",
             "QUEUE ID",
             "Cancel a tracked job.",
             "A worker that holds the job learns of it within a second, and may still complete it.\n"
             "A dead job stays dead, and bulk retries, replays and seeks skip it.",
             {},
             cancel_job},
-        Command{"job-retry", "QUEUE ID", "Run a scheduled, retrying or dead job now.", "",
+        Command{"jobs retry", "QUEUE ID", "Run a scheduled, retrying or dead job now.", "",
                 kJobRetryFlags, retry_job},
-        Command{"job-signal",
+        Command{"jobs signal",
                 "QUEUE ID NAME [VALUE]",
                 "Send a signal to a tracked job.",
                 "A VALUE that is not JSON is sent as a string. The first signal of a name counts.",
                 {},
                 signal_job},
-        Command{"job-send",
+        Command{"jobs send",
                 "QUEUE ID NAME [VALUE]",
                 "Send a message to a tracked job.",
                 "NAME is its topic. A VALUE that is not JSON is sent as a string.",
                 {},
                 send_to_job},
-        Command{"job-children",
+        Command{"jobs children",
                 "QUEUE ID NAME",
                 "List the children of one of a job's steps.",
                 "",
                 {},
                 job_children},
         Command{
-            "jobs", "QUEUE", "List or search jobs, or change all that match.",
+            "jobs list", "QUEUE", "List or search jobs, or change all that match.",
             "Only --all and --arg include untracked jobs. They combine with --state and --task.\n"
             "A change shows its progress, and is safe to interrupt and repeat.",
             kJobsFlags, jobs},
-        Command{"remove-waiting", "QUEUE", "Remove jobs by task or argument, tracked or not.",
+        Command{"jobs remove", "QUEUE", "Remove jobs by task or argument, tracked or not.",
                 "It counts them first, and removes those that are due and have never "
                 "started.\nWith --unfinished, only running jobs and recurring schedules stay. A "
                 "job with saved steps\nis then cancelled, so that its failure hook runs.",
@@ -286,18 +287,18 @@ std::span<const Command> commands() {
                 "",
                 {},
                 failures},
-        Command{"task-stats", "[QUEUE]",
+        Command{"tasks stats", "[QUEUE]",
                 "Show how often each task ran and failed, and for how long.", "", kTaskStatsFlags,
                 task_stats},
         Command{"retrying", "QUEUE", "List the messages that wait for a retry, or run them now.",
                 "", kRetryingFlags, retrying},
-        Command{"workers",
+        Command{"workers list",
                 "[QUEUE]",
                 "List the libraries' workers, the lost ones first.",
                 "",
                 {},
                 workers},
-        Command{"schedules",
+        Command{"schedules list",
                 "[QUEUE]",
                 "List recurring timers with their last and next runs.",
                 "",
@@ -321,9 +322,9 @@ std::span<const Command> commands() {
                 "",
                 {},
                 schedule_resume},
-        Command{"limits", "QUEUE", "Show a queue's limits, weights and held keys.", "",
+        Command{"limits show", "QUEUE", "Show a queue's limits, weights and held keys.", "",
                 kLimitsFlags, limits},
-        Command{"top-keys",
+        Command{"limits top-keys",
                 "QUEUE",
                 "Show the busiest and the longest-waiting keys.",
                 "",
@@ -367,21 +368,22 @@ std::span<const Command> commands() {
                 "",
                 {},
                 why},
-        Command{"pause",
+        Command{"queues pause",
                 "QUEUE",
                 "Stop delivering the messages of a queue.",
                 "Pops behave as if the queue were empty. Pushes and acks continue.",
                 {},
                 pause_queue},
-        Command{"resume", "QUEUE", "Resume delivery from a paused queue.", "", {}, resume_queue},
-        Command{"purge",
+        Command{
+            "queues resume", "QUEUE", "Resume delivery from a paused queue.", "", {}, resume_queue},
+        Command{"queues purge",
                 "QUEUE",
                 "Delete all messages of a queue.",
                 "Leased and delayed messages are deleted too. Settings, consumer groups and dead\n"
                 "letters stay.",
                 {},
                 purge_queue},
-        Command{"delete",
+        Command{"queues delete",
                 "QUEUE",
                 "Delete a queue with all its messages, cursors and settings.",
                 "",

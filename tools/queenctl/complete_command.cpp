@@ -45,11 +45,9 @@ std::set<std::string> candidates_after(std::span<const std::string> typed, bool 
         return found;
     }
     for (const Command& command : commands()) {
-        for (const std::string_view name : {command.name, preferred_name(command)}) {
-            if (name.starts_with(path)) {
-                const auto rest = name.substr(path.size());
-                found.emplace(rest.substr(0, rest.find(' ')));
-            }
+        if (command.name.starts_with(path)) {
+            const auto rest = command.name.substr(path.size());
+            found.emplace(rest.substr(0, rest.find(' ')));
         }
     }
     return found;

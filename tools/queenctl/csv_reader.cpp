@@ -1,7 +1,7 @@
 #include "queenctl/csv_reader.hpp"
 
 #include "base/json/json.hpp"
-#include "base/text/text.hpp"
+#include "queenctl/messages.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
@@ -35,8 +35,7 @@ std::size_t used_size(const std::vector<std::string>& fields) {
     return static_cast<std::size_t>(fields.rend() - last);
 }
 
-} // namespace
-
+/// The most frequent of comma, semicolon, tab and vertical bar outside quotes, if there is one.
 std::optional<char> detect_delimiter(std::string_view line) {
     std::optional<char> best;
     std::size_t most = 0;
@@ -54,6 +53,8 @@ std::optional<char> detect_delimiter(std::string_view line) {
     }
     return best;
 }
+
+} // namespace
 
 CsvReader::CsvReader(std::optional<char> delimiter)
     : delimiter_(delimiter), delimiter_given_(delimiter.has_value()) {
@@ -74,6 +75,9 @@ Result<std::optional<CsvReader::Row>> CsvReader::feed(std::int64_t line, std::st
             return std::nullopt;
         }
         begin_record(line, text);
+    }
+    if (const auto checked = check_line(text); !checked) {
+        return stop("the row " + checked.error().message);
     }
     record_bytes_ += text.size() + 1;
     if (!parse(text) || !parse("\n")) {
@@ -139,9 +143,6 @@ Result<void> CsvReader::read_header() {
     }
     std::set<std::string_view> names;
     for (const std::string& name : fields_) {
-        if (!valid_utf8(name)) {
-            return stop("the header is not UTF-8");
-        }
         if (!names.insert(name).second) {
             return stop("the header has two columns named " + settings::shown(name) +
                         "; rename one, or " + kHeaderHint);
@@ -169,9 +170,6 @@ Result<std::optional<CsvReader::Row>> CsvReader::read_row() {
     fields_.resize(header_.size());
     if (fields_ == header_) { // from `cat a.csv b.csv`
         return std::nullopt;
-    }
-    if (!std::ranges::all_of(fields_, valid_utf8)) {
-        return stop("the row is not UTF-8; name the encoding, as in --encoding windows-1252");
     }
     std::string object;
     json::Writer writer(object);

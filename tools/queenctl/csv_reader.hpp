@@ -11,9 +11,6 @@
 
 namespace queen::ctl {
 
-/// The most frequent of comma, semicolon, tab and vertical bar outside quotes, if there is one.
-std::optional<char> detect_delimiter(std::string_view line);
-
 /// Converts CSV with a header to JSON objects whose values are strings. It is fed line by line, so
 /// that a pipe is not held up. Rows without values and repetitions of the header are skipped.
 /// @thread one

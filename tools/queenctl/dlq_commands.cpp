@@ -63,7 +63,7 @@ void warn_of_ignored_recipients(Session& session) {
     }
 }
 
-/// Returns JSON. Another queue may have other groups, so the broker's default applies there.
+/// Returns JSON, or nothing for the broker's default.
 std::optional<std::string> to_group_of(const Arguments& arguments) {
     if (arguments.has("deliver-to")) {
         return json::quoted(arguments.text("deliver-to"));
@@ -71,7 +71,7 @@ std::optional<std::string> to_group_of(const Arguments& arguments) {
     if (arguments.has("to-group") || arguments.has("all-groups")) {
         return arguments.has("to-group") ? "true" : "false";
     }
-    return arguments.has("queue") ? std::nullopt : std::optional<std::string>("true");
+    return std::nullopt;
 }
 
 std::string replay_body(const Arguments& arguments) {

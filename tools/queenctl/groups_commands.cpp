@@ -86,9 +86,6 @@ Result<std::vector<json::Document>> group_pages(Session& session) {
         Query next = first;
         next.emplace_back("after", last["name"].string());
         next.emplace_back("afterQueue", last["queueName"].string());
-        if (next == query) { // an earlier broker does not page, and has repeated its list
-            return pages;
-        }
         const bool full = rows.size() == kGroupsPerPage;
         pages.push_back(std::move(reply->document));
         if (!full) {

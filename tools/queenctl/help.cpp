@@ -6,52 +6,20 @@
 namespace queen::ctl {
 namespace {
 
-constexpr std::pair<std::string_view, std::string_view> kPreferredNames[] = {
-    {"jobs", "jobs list"},
-    {"job", "jobs show"},
-    {"job-retry", "jobs retry"},
-    {"job-cancel", "jobs cancel"},
-    {"job-signal", "jobs signal"},
-    {"job-send", "jobs send"},
-    {"job-log", "jobs log"},
-    {"job-children", "jobs children"},
-    {"remove-waiting", "jobs remove"},
-    {"task-stats", "tasks stats"},
-    {"queues", "queues list"},
-    {"queue", "queues show"},
-    {"depth", "queues depth"},
-    {"configure", "queues configure"},
-    {"pause", "queues pause"},
-    {"resume", "queues resume"},
-    {"purge", "queues purge"},
-    {"delete", "queues delete"},
-    {"workers", "workers list"},
-    {"schedules", "schedules list"},
-    {"limits", "limits show"},
-    {"top-keys", "limits top-keys"},
-    {"seek", "groups seek"},
-    {"subscription", "groups subscribe"},
-    {"messages", "messages list"},
-    {"tail", "messages tail"}};
-
 struct HelpSection {
     std::string_view title;
-    /// Of commands. A noun also stands for the commands that start with it.
+    /// The first words of commands.
     std::vector<std::string_view> names;
 };
 
 std::vector<HelpSection> help_sections() {
-    return {{"See what is happening", {"why", "overview", "workers", "task-stats", "failures"}},
-            {"Find and repair jobs",
-             {"jobs", "job", "job-retry", "job-cancel", "remove-waiting", "job-signal", "job-send",
-              "job-log", "job-children", "retrying", "dlq"}},
-            {"Manage queues",
-             {"queues", "queue", "depth", "configure", "pause", "resume", "purge", "delete",
-              "namespaces", "tasks"}},
-            {"Limit and weigh keys", {"limits", "top-keys"}},
+    return {{"See what is happening", {"why", "overview", "workers", "tasks", "failures"}},
+            {"Find and repair jobs", {"jobs", "retrying", "dlq"}},
+            {"Manage queues", {"queues", "namespaces"}},
+            {"Limit and weigh keys", {"limits"}},
             {"Run work later", {"schedules", "timers"}},
-            {"Send and read messages", {"push", "pop", "ack", "lease", "messages", "tail"}},
-            {"Manage consumer groups", {"groups", "seek", "subscription", "lagging"}},
+            {"Send and read messages", {"push", "pop", "ack", "lease", "messages"}},
+            {"Manage consumer groups", {"groups", "lagging"}},
             {"Operate the broker",
              {"health", "doctor", "maintenance", "reload", "mesh", "spool", "stats", "backup",
               "restore", "compact", "freeze", "unfreeze"}},
@@ -59,7 +27,7 @@ std::vector<HelpSection> help_sections() {
 }
 
 std::string synopsis_of(const Command& command) {
-    return "  " + std::string(preferred_name(command)) + " " + std::string(command.words);
+    return "  " + std::string(command.name) + " " + std::string(command.words);
 }
 
 void print_flags(std::ostream& out, std::span<const Flag> flags) {
@@ -79,19 +47,8 @@ void print_flags(std::ostream& out, std::span<const Flag> flags) {
 
 } // namespace
 
-std::string_view preferred_name(const Command& command) {
-    for (const auto& [name, preferred] : kPreferredNames) {
-        if (name == command.name) {
-            return preferred;
-        }
-    }
-    return command.name;
-}
-
 const Command* find_command(std::string_view name) {
-    const auto found = std::ranges::find_if(commands(), [&](const Command& command) {
-        return command.name == name || preferred_name(command) == name;
-    });
+    const auto found = std::ranges::find(commands(), name, &Command::name);
     return found == commands().end() ? nullptr : &*found;
 }
 
@@ -120,14 +77,10 @@ void print_overview(std::ostream& out) {
            "Exit status: 0 success, 1 failure, 2 usage error, 3 broker unreachable, 4 empty pop.\n";
 }
 
-void print_help(std::ostream& out, const Command& command, std::string_view name) {
-    out << "Usage: queenctl " << name << (command.words.empty() ? "" : " ") << command.words
+void print_help(std::ostream& out, const Command& command) {
+    out << "Usage: queenctl " << command.name << (command.words.empty() ? "" : " ") << command.words
         << (command.flags.empty() ? "" : " [OPTIONS]") << "\n\n"
         << command.summary << "\n";
-    if (preferred_name(command) != command.name) {
-        out << "Also spelled: queenctl "
-            << (name == command.name ? preferred_name(command) : command.name) << "\n";
-    }
     if (!command.details.empty()) {
         out << "\n" << command.details << "\n";
     }

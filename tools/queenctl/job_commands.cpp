@@ -34,8 +34,7 @@ Result<std::string> job_path(const Session& session) {
 }
 
 void add_steps(Session& session, TextTable& table) {
-    const auto reply = ask_quietly(session, "GET", job_path(session).value_or("") + "/steps",
-                                   {{"version", "2"}, {"sagas", "true"}});
+    const auto reply = ask_quietly(session, "GET", job_path(session).value_or("") + "/steps");
     if (!reply) {
         table.add({"steps", reply.error().message});
         return;

@@ -193,7 +193,7 @@ void print_removal(Session& session, const RemovalTotals& totals) {
             << " unreadable\n";
     }
     if (!totals.schedules.empty()) {
-        session.terminal.err << "these schedules match and stay; see queenctl schedules: "
+        session.terminal.err << "these schedules match and stay; see queenctl schedules list: "
                              << first_names(totals.schedules) << "\n";
     }
     if (totals.started + totals.scheduled > 0 && !session.arguments.has(kUnfinished.name)) {

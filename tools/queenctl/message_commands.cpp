@@ -97,7 +97,7 @@ public:
             if (page + 1 == kPages) {
                 if (!first && fresh.size() > before_page) { // the next page may have new ones too
                     session_.terminal.err
-                        << "queenctl tail: messages arrive faster than they can be "
+                        << "queenctl messages tail: messages arrive faster than they can be "
                            "printed; some were skipped\n";
                 }
                 break;

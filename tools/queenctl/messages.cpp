@@ -1,7 +1,7 @@
 #include "queenctl/messages.hpp"
 
 #include "base/json/json.hpp"
-#include "base/text/text.hpp"
+#include "base/text/text_input.hpp"
 #include "model/uuid7.hpp"
 #include "queenctl/json_text.hpp"
 #include "settings/values.hpp"
@@ -19,6 +19,13 @@ constexpr std::string_view kLimits = "(*LIMIT_MATCH=1000000)(*LIMIT_RECURSION=60
 constexpr const char* kUnicode = "(*UCP)";
 
 } // namespace
+
+Result<void> check_line(std::string_view line) {
+    return check_utf8(line).map_error([](Error error) {
+        error.message += "; name the encoding with --encoding, such as windows-1252 or utf-16le";
+        return error;
+    });
+}
 
 struct GroupRegex::Impl {
     explicit Impl(const std::string& pattern)
@@ -184,11 +191,15 @@ Result<std::optional<Message>> MessageMaker::read(std::int64_t line, std::string
     if (text.find_first_not_of(" \t") == std::string_view::npos) {
         return std::nullopt;
     }
-    if (!valid_utf8(text)) {
-        return fail(Errc::invalid_argument, "is not UTF-8");
+    if (const auto checked = check_line(text); !checked) {
+        return fail(checked.error());
     }
     const std::string whole(text);
     const MessageRules& rules = impl_->rules;
+    if (!rules.raw && !is_json(text)) {
+        return fail(Errc::corrupt, "is not JSON; use --raw for text, --format csv for CSV, or `jq "
+                                   "-c` for a document of several lines");
+    }
     const bool needs_fields = !rules.partition_field.empty() || !rules.transaction_field.empty();
     std::optional<json::Document> document;
     if (needs_fields) {
@@ -211,7 +222,7 @@ Result<std::optional<Message>> MessageMaker::read(std::int64_t line, std::string
     }
     message.partition = std::move(*partition);
     message.transaction = std::move(*transaction);
-    message.payload = !rules.raw && (document || is_json(text)) ? whole : json::quoted(text);
+    message.payload = rules.raw ? json::quoted(text) : whole;
     return message;
 }
 

@@ -20,7 +20,7 @@ struct Message {
 
 /// How lines become messages. Of the sources of a name at most one is set.
 struct MessageRules {
-    bool raw = false; ///< every payload is a string, even when the line is JSON
+    bool raw = false; ///< every payload is a string; otherwise every line must be JSON
     std::string partition;
     std::string partition_field; ///< a.b
     std::string partition_regex; ///< the first group names the partition
@@ -30,6 +30,9 @@ struct MessageRules {
     bool transaction_line = false; ///< PREFIX:LINE
     std::string transaction_prefix;
 };
+
+/// @errors invalid_argument: the line is not UTF-8; the message names --encoding
+Result<void> check_line(std::string_view line);
 
 /// Makes messages of lines.
 /// @thread one
@@ -42,7 +45,7 @@ public:
     ~MessageMaker();
 
     /// @return the message; nullopt for a line without text
-    /// @errors invalid_argument: why this line is none
+    /// @errors corrupt: the line is not JSON; invalid_argument: why else it is no message
     Result<std::optional<Message>> read(std::int64_t line, std::string_view text);
 
 private:

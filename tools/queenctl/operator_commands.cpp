@@ -39,7 +39,7 @@ Result<Exit> print_list(Session& session, const std::string& name,
     }
     const auto queues = named_queues(session, "/api/v1/" + name);
     TextTable table(std::move(columns));
-    std::string next; // workers, and the schedules of an older broker, have only offsets
+    std::string next; // workers have only offsets
     bool more = true;
     for (std::int64_t offset = 0; more; offset += kPage) {
         Query query{{"limit", std::to_string(kPage)}};
@@ -116,7 +116,7 @@ void print_limits(std::ostream& out, json::Value root) {
     }
     print_weights_and_holds(out, root);
     if (root["partial"].boolean() == true) {
-        out << "\nto see all held keys, run: queenctl limits "
+        out << "\nto see all held keys, run: queenctl limits show "
             << last_argument(to_plain(root["queue"])) << "\n";
         return;
     }
@@ -157,7 +157,7 @@ void print_top_keys(Terminal& terminal, json::Value root) {
     }
 }
 
-/// Older libraries report no slots for a queue.
+/// A worker's report may omit the slots of a queue.
 std::string queue_with_slots(json::Value queue) {
     std::string slots = to_plain(queue["slots"]);
     for (std::size_t i = 0; i < queue["groups"].size(); ++i) {

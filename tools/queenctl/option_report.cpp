@@ -8,19 +8,9 @@ namespace {
 
 constexpr const char* kNotSet = "(not set)";
 
-bool is_unset(json::Value queue, std::string_view name) {
-    const json::Value unset = queue["unsetOptions"];
-    for (std::size_t i = 0; i < unset.size(); ++i) {
-        if (unset.at(i).string() == name) {
-            return true;
-        }
-    }
-    return false;
-}
-
 std::string default_of(const QueueOption& option) {
     const std::string text = default_text(option);
-    return option.only_if_set || text.empty() ? kNotSet : text;
+    return text.empty() ? kNotSet : text;
 }
 
 std::string reset_value(json::Value layer) {
@@ -60,7 +50,7 @@ void add_option_rows(TextTable& table, json::Value queue) {
     const json::Value options = queue["options"];
     for (std::size_t i = 0; i < options.size(); ++i) {
         const std::string name(options.key_at(i));
-        std::string value = is_unset(queue, name) ? kNotSet : to_plain(options.value_at(i));
+        std::string value = to_plain(options.value_at(i));
         const QueueOption* option = find_reported_option(name);
         if (const auto reason = option != nullptr ? why_ineffective(*option, options) : "";
             !reason.empty()) {
@@ -89,10 +79,8 @@ std::vector<std::string> resets_of(json::Value queue, const std::set<std::string
     }
     for (const QueueOption& option : queue_options()) {
         const json::Value value = queue["options"][option.name];
-        const bool changes = option.only_if_set ? value.integer() && !is_unset(queue, option.name)
-                                                : !is_default(option, value);
         if (!option.kept_by_replace) {
-            add(std::string(option.name), value, changes, default_of(option));
+            add(std::string(option.name), value, !is_default(option, value), default_of(option));
         }
     }
     return resets;

@@ -1,7 +1,5 @@
-#include "base/text/text.hpp"
 #include "queenctl/command.hpp"
 #include "queenctl/csv_reader.hpp"
-#include "queenctl/format_check.hpp"
 #include "queenctl/line_reader.hpp"
 #include "queenctl/pusher.hpp"
 
@@ -20,10 +18,9 @@ constexpr std::chrono::milliseconds kLinger{
 constexpr std::chrono::seconds kProgressEvery{1};
 
 constexpr std::array kPushOptions{
-    Flag{"format", "FORMAT", "lines (default), or csv to send each row as a JSON object."},
+    Flag{"format", "FORMAT", "lines of JSON (default), or csv to send each row as a JSON object."},
     Flag{"delimiter", "CHAR", "CSV delimiter, or the word tab (default: from the header)."},
-    Flag{"encoding", "NAME",
-         "Encoding of the input, such as windows-1252 (default: UTF-8 or UTF-16)."},
+    Flag{"encoding", "NAME", "Encoding of the input, such as windows-1252 (default: UTF-8)."},
     Flag{"skip-lines", "N", "Skip the first N lines, such as a title above the CSV header."},
     Flag{"partition", "NAME", "Partition for all messages (default: set by the broker)."},
     Flag{"partition-field", "A.B", "Read the partition from this field of the JSON line."},
@@ -40,9 +37,9 @@ constexpr std::array kPushOptions{
     Flag{"priority", "N", "0 to 5, higher first. Needs a queue with ordering=none."},
     Flag{"job-id", "ID", "Track the message as a job. Further messages are duplicates."},
     Flag{"batch", "N", "Messages per request (default: 100)."},
-    Flag{"raw", "", "Send every line as a string, even if it is valid JSON."},
+    Flag{"raw", "", "Send every line as a string."},
     Flag{"retries", "N", "Maximum retries per request (default: 5)."},
-    Flag{"keep-going", "", "Continue after a whole batch fails."},
+    Flag{"keep-going", "", "Continue after a whole batch fails, or a line is not JSON."},
     Flag{"progress", "", "Report progress even if standard error is not a terminal."},
 };
 
@@ -133,10 +130,10 @@ Result<void> check_encoding(int descriptor, const std::string& encoding) {
             return fail(read.error().code, "nothing was pushed: the input " + read.error().message);
         }
         for (auto text = reader.next(); text; text = reader.next(), ++line) {
-            if (!valid_utf8(*text)) {
-                return fail(Errc::invalid_argument,
-                            "nothing was pushed: line " + std::to_string(line) +
-                                " is not UTF-8; name the encoding, as in --encoding windows-1252");
+            if (const auto checked = check_line(*text); !checked) {
+                return fail(Errc::invalid_argument, "nothing was pushed: line " +
+                                                        std::to_string(line) + " " +
+                                                        checked.error().message);
             }
         }
     }
@@ -209,9 +206,7 @@ public:
             const InputFormat& format)
         : terminal_(session.terminal), maker_(maker), pusher_(pusher), batch_size_(batch_size),
           progress_(terminal_, terminal_.err_is_terminal || session.arguments.has("progress")),
-          format_(terminal_.err, !session.arguments.has("raw") && !format.csv,
-                  !session.arguments.has("format")),
-          skip_lines_(format.skip_lines) {
+          keeps_going_(session.arguments.has("keep-going")), skip_lines_(format.skip_lines) {
         if (format.csv) {
             csv_.emplace(format.delimiter);
         }
@@ -223,7 +218,6 @@ public:
             sent = send_available(reader);
         }
         progress_.end();
-        format_.finish();
         return sent && csv_ && !reader.interrupted() ? csv_->finish() : sent;
     }
     std::int64_t lines() const { return line_; }
@@ -257,33 +251,41 @@ private:
             return {};
         }
         if (!csv_) {
-            add(line_, text);
+            return add(line_, text);
+        }
+        const auto read = csv_->feed(line_, text);
+        if (!read || !*read) {
+            return read ? Result<void>() : fail(read.error());
+        }
+        const auto& [line, json] = **read;
+        if (!json) {
+            pusher_.count_failed(line, json.error().message);
             return {};
         }
-        return csv_->feed(line_, text).map([this](const std::optional<CsvReader::Row>& row) {
-            if (row && row->json) {
-                add(row->line, *row->json);
-            } else if (row) {
-                pusher_.count_failed(row->line, row->json.error().message);
-            }
-        });
+        return add(line, *json);
     }
 
-    void add(std::int64_t line, std::string_view text) {
+    /// A line that is not JSON ends the push. In a document of several lines, a later line could be
+    /// valid by chance.
+    Result<void> add(std::int64_t line, std::string_view text) {
         auto message = maker_.read(line, text);
         if (!message) {
             pusher_.count_failed(line, message.error().message);
-            return;
+            if (message.error().code == Errc::corrupt && !keeps_going_) {
+                return fail(Errc::corrupt, "stopped at line " + std::to_string(line) +
+                                               "; --keep-going skips such lines");
+            }
+            return {};
         }
         if (!*message) {
-            return;
+            return {};
         }
-        format_.check(text, **message);
         if (batch_.empty()) {
             send_at_ = terminal_.clock.now() + kLinger;
         }
         bytes_ += (*message)->payload.size();
         batch_.push_back(std::move(**message));
+        return {};
     }
 
     Result<void> flush() {
@@ -303,7 +305,7 @@ private:
     Pusher& pusher_;
     const std::size_t batch_size_;
     Progress progress_;
-    FormatCheck format_;
+    const bool keeps_going_;
     const std::int64_t skip_lines_;
     std::optional<CsvReader> csv_;
     std::int64_t line_ = 0;

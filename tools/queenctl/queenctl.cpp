@@ -24,19 +24,9 @@ Result<Arguments> parse_for(const Command& command, std::span<const std::string>
     return Arguments::parse(words, flags);
 }
 
-/// Whether a verb is a noun's argument instead: `jobs retry` lists the queue named "retry".
-bool is_only_word(const Command* noun, std::span<const std::string> rest) {
-    if (noun == nullptr || noun->words.empty()) {
-        return false;
-    }
-    const auto arguments = parse_for(*noun, rest);
-    return arguments && arguments->words().size() == 1;
-}
-
 /// The command's words taken off the line, wherever options stand. Options' values are skipped by
 /// the help of all tables, so a value that is a command's name is not taken for it.
-const Command* take_command(std::vector<std::string>& words, std::string& asked,
-                            bool runs = false) {
+const Command* take_command(std::vector<std::string>& words, std::string& asked) {
     const auto takes_value = [](std::string_view name) {
         const auto global = global_flags();
         return std::any_of(global.begin(), global.end(), [&](const Flag& flag) {
@@ -58,9 +48,7 @@ const Command* take_command(std::vector<std::string>& words, std::string& asked,
     // Two words first: `groups delete` does not show a group named "delete".
     if (at + 1 < words.size()) {
         const std::string both = asked + " " + words[at + 1];
-        const Command* longer = find_command(both);
-        if (longer != nullptr && (longer->name == both || !runs ||
-                                  !is_only_word(command, std::span(words).subspan(at + 1)))) {
+        if (const Command* longer = find_command(both)) {
             command = longer;
             asked = both;
             count = 2;
@@ -97,7 +85,7 @@ Exit help(std::vector<std::string> words, Terminal& terminal) {
     }
     std::string asked;
     if (const Command* command = take_command(words, asked)) {
-        print_help(terminal.out, *command, asked);
+        print_help(terminal.out, *command);
         return Exit::ok;
     }
     return complain(terminal, "help", unknown_command(asked), Exit::usage);
@@ -124,7 +112,7 @@ Exit run(std::span<const std::string> words, Terminal& terminal) {
         return help(std::move(rest), terminal);
     }
     std::string asked;
-    const Command* command = take_command(rest, asked, true);
+    const Command* command = take_command(rest, asked);
     if (command == nullptr) {
         return complain(terminal, "",
                         asked.empty() ? "a command is missing; see queenctl help"

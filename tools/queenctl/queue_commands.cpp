@@ -17,10 +17,10 @@ namespace queen::ctl {
 namespace {
 
 constexpr std::array kQueueFlags{
-    Flag{"merge", "", "Keep the current values of omitted options."},
-    Flag{"reset", "OPTION,...",
-         "Return these options to their declared values or defaults. Implies --merge."},
-    Flag{"yes", "", "Reset omitted options without asking."},
+    Flag{"merge", "", "Keep the current values of omitted options. This is the default."},
+    Flag{"replace", "", "Reset omitted options and labels."},
+    Flag{"reset", "OPTION,...", "Return these options to their declared values or defaults."},
+    Flag{"yes", "", "Replace without asking."},
 };
 
 /// Options of a configure request: JSON where the text is JSON, else a string.
@@ -29,18 +29,18 @@ std::string option_json(const QueueOption* option, const std::string& text) {
     return !text_option && is_json(text) ? text : json::quoted(text);
 }
 
-bool keeps_omitted(const Arguments& arguments) {
-    return arguments.has("merge") || arguments.has("reset");
-}
-
 /// @param given receives the names of the options and labels
 Result<std::string> configure_body(const Arguments& arguments, std::set<std::string>& given) {
+    const bool replaces = arguments.has("replace");
+    if (replaces && (arguments.has("merge") || arguments.has("reset"))) {
+        return fail(Errc::invalid_argument, "--replace cannot be combined with --merge or --reset");
+    }
     std::string top;
     std::string options;
     json::Writer body(top);
     json::Writer inner(options);
     body.begin_object().key("queue").string(arguments.words()[0]);
-    body.key("mode").string(keeps_omitted(arguments) ? "merge" : "replace");
+    body.key("mode").string(replaces ? "replace" : "merge");
     inner.begin_object();
     for (std::size_t i = 1; i < arguments.words().size(); ++i) {
         const std::string& word = arguments.words()[i];
@@ -68,6 +68,10 @@ Result<std::string> configure_body(const Arguments& arguments, std::set<std::str
                         "unknown option " + name +
                             (meant.empty() ? "; valid options: " + queue_option_names()
                                            : "; did you mean " + meant + "?"));
+        }
+        if (replaces && option->needs_key && (value == "false" || value == "null")) {
+            return fail(Errc::invalid_argument,
+                        "--replace keeps encryption; switch it off in a command without --replace");
         }
         inner.key(name).raw(option_json(option, value));
     }
@@ -104,7 +108,7 @@ Result<void> confirm_resets(Session& session, const std::set<std::string>& given
         if (resets.empty()) {
             return {};
         }
-        terminal.err << "warning: without --merge, this also resets:\n";
+        terminal.err << "warning: --replace also resets:\n";
         for (const std::string& reset : resets) {
             terminal.err << "  " << reset << "\n";
         }
@@ -215,7 +219,7 @@ Result<Exit> configure(Session& session) {
     if (!body) {
         return fail(body.error());
     }
-    if (!keeps_omitted(session.arguments)) {
+    if (session.arguments.has("replace")) {
         if (const auto confirmed = confirm_resets(session, given); !confirmed) {
             return fail(confirmed.error());
         }

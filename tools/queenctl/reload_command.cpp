@@ -34,6 +34,18 @@ void print_report(Terminal& terminal, json::Value report) {
     print_changes(terminal.out, "Needs a restart:", report["restartRequired"]);
 }
 
+/// Whether the file promises a protection that the running broker may lack.
+bool changes_security(json::Value changes) {
+    for (std::size_t i = 0; i < changes.size(); ++i) {
+        for (const std::string_view prefix : {"auth.", "sqs.keys", "tls.", "encryption."}) {
+            if (changes.at(i)["option"].string().starts_with(prefix)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 } // namespace
 
 Result<Exit> reload(Session& session) {
@@ -61,6 +73,10 @@ Result<Exit> reload(Session& session) {
         session.terminal.out << response->body << "\n";
     } else {
         print_report(session.terminal, document->root());
+    }
+    if (changes_security(document->root()["restartRequired"])) {
+        return fail(Errc::store_failed,
+                    "the changed security options are not in effect; restart the broker");
     }
     return Exit::ok;
 }

@@ -75,6 +75,7 @@ CONDITIONS = {
     "object_not_in_prerequisite_state": "55000",
     "read_only_sql_transaction": "25006",
     "serialization_failure": "40001",
+    "unique_violation": "23505",
 }
 SQS_PREFIX = "AWS.SimpleQueueService."
 

@@ -18,8 +18,8 @@ INTRODUCTION = """\
 
 Scrape `/metrics/prometheus`. The endpoint works while the database is down. Unless a section says
 otherwise, values belong to one broker and counters restart at zero. The endpoint shows every
-tenant's queues and groups, and needs no token unless you
-[restrict it](../operations/security.md#metrics).
+tenant's queues and groups, so with authentication on it needs a
+[token](../operations/security.md#metrics).
 
 [Architecture](../internals/architecture.md#terms) defines terms such as claim, segment and parked
 pop. Every metric in milliseconds or microseconds also exists in seconds; prefer that one.

@@ -16,16 +16,16 @@ import {
   type TaskDefaults,
   type TaskOptions,
   type TaskOptionsWithSchema,
-  type WorkflowDeclaration,
+  type WorkflowOptions,
 } from './client/task.js';
-import { HOOK, type EndedJobHook, type HookOptions } from './jobs/hooks.js';
+import { HOOK, type FailureHook, type HookOptions } from './jobs/hooks.js';
 import {
   HANDLER,
   toPolicy,
   type Batch,
   type BatchJob,
   type HandlerOptions,
-  type JobWithOutput,
+  type RunningJob,
   type WorkflowJob,
 } from './jobs/job.js';
 import type { EnqueueMiddleware, RunMiddleware } from './jobs/middleware.js';
@@ -77,10 +77,10 @@ export interface EmbeddedWorker {
   stop(): Promise<void>;
 }
 
-type Handle<Args, Result = unknown> = (args: Args, job: JobWithOutput) => Result | PromiseLike<Result>;
+type Handle<Args, Result = unknown> = (args: Args, job: RunningJob) => Result | PromiseLike<Result>;
 type HandleWorkflow<Args, Next, Result> = (args: Args, job: WorkflowJob<Next>) => Result | PromiseLike<Result>;
 type HandleBatch<Args, Results> = (jobs: BatchJob<unknown, Args>[]) => Results | PromiseLike<Results>;
-type BatchTaskOptions<Args, Own> = Omit<TaskOptions<Args>, 'track' | 'saveFailures' | 'atMostOnce'> & {
+type BatchTaskOptions<Args, Own> = Omit<TaskOptions<Args>, 'track' | 'atMostOnce'> & {
   batch: Batch;
   track?: Own;
 };
@@ -90,9 +90,6 @@ type AsJson<Args> = Json<Args> & object;
 type WithoutSchema<Options> = Options & { schema?: undefined };
 /** The broker stores no result for `null`. */
 type Tracked<Result> = JobHandle<Saved<Result, undefined>>;
-type WithDurations<Options> = {
-  [Name in keyof Options]: Name extends 'leaseTime' | 'retryDelay' | 'retryDelayMax' ? Duration : Options[Name];
-};
 type ByDefault<Track, Result> = Track extends true ? Tracked<Result> : Receipt;
 
 const APP: Table<AppOptions> = {
@@ -205,17 +202,17 @@ export class App<Track extends boolean = false> {
    */
   workflow<Input extends object, Output, Result = unknown>(
     name: string,
-    options: WorkflowDeclaration<Input> & { schema: Schema<Input, Output> },
+    options: WorkflowOptions<Input> & { schema: Schema<Input, Output> },
     handler?: HandleWorkflow<Output, Input, Result>,
   ): Task<Input, Tracked<Result>, Output>;
   workflow<Args extends object, Result = unknown>(
     name: string,
-    options: WithoutSchema<WorkflowDeclaration<Args>>,
+    options: WithoutSchema<WorkflowOptions<Args>>,
     handler?: HandleWorkflow<Args, AsJson<Args>, Result>,
   ): Task<AsJson<Args>, Tracked<Result>, Args>;
   workflow(
     name: string,
-    options: WorkflowDeclaration<never>,
+    options: WorkflowOptions<never>,
     handler?: HandleWorkflow<never, object, unknown>,
   ): Task<object, unknown> {
     if ('batch' in Object(options)) throw new TypeError('a batch cannot have steps, so a workflow cannot have one');
@@ -233,7 +230,7 @@ export class App<Track extends boolean = false> {
   consumer<Payload = unknown>(
     queue: string,
     options: ConsumerOptions,
-    handler: (job: JobWithOutput<Payload>) => unknown,
+    handler: (job: RunningJob<Payload>) => unknown,
   ): void;
   consumer(queue: string, options: ConsumerOptions, handler: (jobs: never) => unknown): void {
     const { warn } = this.#parts.producer;
@@ -242,15 +239,15 @@ export class App<Track extends boolean = false> {
   }
 
   /** Declares a handler for every job of a task queue that no task here takes. A tracked job stores its return value. */
-  fallback(queue: string, options: HandlerOptions, handler: (job: JobWithOutput) => unknown): void {
+  fallback(queue: string, options: HandlerOptions, handler: (job: RunningJob) => unknown): void {
     const { warn } = this.#parts.producer;
     const policy = toPolicy(checkOptions(`the fallback of queue ${queue}`, options, HANDLER, warn));
     this.#parts.registry.addFallback(queue, { run: handler, declared: handler, policy, storesResult: true, warn });
   }
 
   /** Declares a queue's options. The newest running version of the code decides them. */
-  queue(name: string, options: WithDurations<QueueOptions>): void {
-    const checked = checkOptions(`queue ${name}`, options, QUEUE, this.#parts.producer.warn) as QueueOptions;
+  queue(name: string, options: QueueOptions): void {
+    const checked = checkOptions(`queue ${name}`, options, QUEUE, this.#parts.producer.warn);
     this.#parts.registry.addOptions(name, checked);
     const { leaseTime = 0 } = checked;
     if (leaseTime <= LONG_LEASE_SECONDS) return;
@@ -264,7 +261,7 @@ export class App<Track extends boolean = false> {
   }
 
   /** Adds a function that runs at least once for each job of any task that ends as dead or cancelled. */
-  onFailure(hook: EndedJobHook, options: HookOptions = {}): void {
+  onFailure(hook: FailureHook, options: HookOptions = {}): void {
     const { compensates } = checkOptions('onFailure', options, HOOK, this.#parts.producer.warn);
     this.#parts.registry.addHook({ call: hook, compensates });
   }
@@ -339,7 +336,7 @@ export class App<Track extends boolean = false> {
     name: string,
     own: Checked<TaskOptionsWithSchema>,
     handler?: Handle<never>,
-    errors?: WorkflowDeclaration['errors'],
+    errors?: WorkflowOptions['errors'],
   ) {
     const given = Object.entries(own).filter(([, value]) => value !== undefined);
     const options = { ...this.#taskDefaults, ...Object.fromEntries(given) };

@@ -35,7 +35,6 @@ export type {
   FindOptions,
   FoundJob,
   JobFilter,
-  JobQuery,
   JobSearch,
   JobWithArgs,
   ListedJob,
@@ -45,15 +44,7 @@ export type {
 } from './client/queue-state.js';
 export type { Queue } from './client/queue.js';
 export type { Schedules, StoredSchedule } from './client/schedules.js';
-export type {
-  CallOptions,
-  EnqueueOptions,
-  Task,
-  TaskDefaults,
-  TaskOptions,
-  WorkflowDeclaration,
-  WorkflowOptions,
-} from './client/task.js';
+export type { CallOptions, EnqueueOptions, Task, TaskDefaults, TaskOptions, WorkflowOptions } from './client/task.js';
 export {
   Interrupted,
   type Batch,
@@ -62,12 +53,11 @@ export {
   type HandlerOptions,
   type Interruption,
   type Job,
-  type JobWithOutput,
   type WorkflowJob,
   type RunningJob,
 } from './jobs/job.js';
 export type { EnqueueMiddleware, RunMiddleware } from './jobs/middleware.js';
-export type { EndedJob, EndedJobHook, FailedJob, FailureHook, HookOptions, InvokedChild } from './jobs/hooks.js';
+export type { FailedJob, FailureHook, HookOptions, InvokedChild } from './jobs/hooks.js';
 export type {
   Call,
   Children,
@@ -86,13 +76,5 @@ export type { LogLine, OutputEntry } from './protocol/output.js';
 export type { Limit, QueueOptions } from './protocol/queues.js';
 export type { ScheduleOptions } from './protocol/schedules.js';
 export type { SqlConnection, SqlFunction } from './protocol/sql.js';
-export type {
-  ChildOutcome,
-  JobState,
-  JobStatus,
-  JobStatusWithArgs,
-  QueueCounts,
-  RetryOptions,
-  UnreadMessage,
-} from './protocol/status.js';
+export type { ChildOutcome, JobState, JobStatus, QueueCounts, RetryOptions, UnreadMessage } from './protocol/status.js';
 export type { WorkOptions } from './worker/common/options.js';

@@ -430,6 +430,8 @@ class Capture {
     const steps = {
       givenUpBy: parent && { queue: parent.queue, jobId: parent.jobId! },
       staysDead: state === 'dead' && this.#stops.staysDead(job),
+      held: state === 'running',
+      suspended: waitsFor !== undefined,
       waitsFor,
       run: this.#steps.get(job)!.output.run,
       failedStep: this.#steps.get(job)!.failedStep,

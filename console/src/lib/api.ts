@@ -65,8 +65,8 @@ export async function send<T>(
   return JSON.parse(await request(url, { method, body: typeof body === 'string' ? body : JSON.stringify(body) })) as T;
 }
 
-/** The roles of applications. Every page needs reports that they cannot read. */
-const CANNOT_READ = ['write-only', 'produce-consume'];
+/** The roles of applications and scrapers. Every page needs reports that they cannot read. */
+const CANNOT_READ = ['write-only', 'produce-consume', 'metrics'];
 
 /** Asks the broker who the user is. An empty token signs out. */
 export async function signIn(token = sessionStorage.getItem(TOKEN) ?? '') {

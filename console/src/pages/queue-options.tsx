@@ -17,8 +17,6 @@ interface Option {
   choices?: Record<string, string>;
   text?: boolean;
   fractional?: boolean;
-  /** An older broker lacks the option, so it is shown only if the broker reports it. */
-  ifReported?: boolean;
 }
 
 const ON_OFF = { true: 'On', false: 'Off' };
@@ -45,7 +43,7 @@ const OPTIONS = Object.entries<Option>({
     help: 'How long a transaction id counts as a duplicate. 0 turns the check off.',
   },
   retryLimit: { label: 'Retry limit', help: 'Redeliveries after a consumer reports a failure.' },
-  retryDelay: { label: 'Retry delay (ms)', help: 'The wait before such a redelivery. Empty means none.' },
+  retryDelay: { label: 'Retry delay (ms)', help: 'The wait before such a redelivery. 0 means none.' },
   retryBackoff: {
     label: 'Retry backoff',
     help: 'Multiplies the delay after each failure, 1 to 100.',
@@ -74,7 +72,6 @@ const OPTIONS = Object.entries<Option>({
   alertAfterSeconds: {
     label: 'Alert after (s)',
     help: 'The queue is stalled and critical whenever an unfinished job is older than this. At least 60; 0 turns it off.',
-    ifReported: true,
   },
   lossExpected: {
     label: 'Loss expected',
@@ -102,7 +99,7 @@ const OPTIONS = Object.entries<Option>({
     label: 'Maximum age (s)',
     help: 'Deletes any message of this age, even with retention off. 0 means never.',
   },
-  ttl: { label: 'Time to live (s)', help: 'Works like the maximum age. Empty means never.' },
+  ttl: { label: 'Time to live (s)', help: 'Works like the maximum age. 0 means never.' },
   jobRetentionSeconds: {
     label: 'Keep finished jobs (s)',
     help: 'How long a tracked job and its result can be looked up after it finishes.',
@@ -112,8 +109,6 @@ const OPTIONS = Object.entries<Option>({
     help: 'The age at which a dead letter is deleted. 0 means never.',
   },
 });
-
-const supported = (options: QueueOptions) => OPTIONS.filter(([name, { ifReported }]) => !ifReported || name in options);
 
 /** Converts the text of a field. Null restores the default. */
 function parse({ choices, text }: Option, value = '') {
@@ -126,7 +121,7 @@ function EditOptions({ queue, options }: { queue: string; options: QueueOptions 
   const current = (name: string) => String(options[name] ?? '');
   async function run(values: Values) {
     // Send only the changes: someone else may be editing other options.
-    const edited = supported(options).filter(([name]) => values[name] !== current(name));
+    const edited = OPTIONS.filter(([name]) => values[name] !== current(name));
     const changed = Object.fromEntries(edited.map(([name, option]) => [name, parse(option, values[name])]));
     // The broker keeps dead letters if either option is on.
     if ('deadLetterQueue' in changed) changed.dlqAfterMaxRetries = changed.deadLetterQueue;
@@ -140,7 +135,7 @@ function EditOptions({ queue, options }: { queue: string; options: QueueOptions 
         are already stored.
       </p>
       <div class="pairs">
-        {supported(options).map(([name, { label, help, choices, text, fractional }]) =>
+        {OPTIONS.map(([name, { label, help, choices, text, fractional }]) =>
           choices ? (
             <Choice label={label} help={help} name={name} options={Object.entries(choices)} initial={current(name)} />
           ) : (
@@ -219,16 +214,12 @@ function Sources({ queue, options, sources }: { queue: string; options: QueueOpt
 interface Props {
   queue: string;
   reported: QueueOptions;
-  /** The options whose reported default has no effect. They are shown as blank. */
-  unset: string[];
   sources?: OptionSources;
 }
 
-export function Options({ queue, reported, unset, sources }: Props) {
+export function Options({ queue, reported, sources }: Props) {
   const options: QueueOptions = {
-    lossExpected: false, // an older broker does not report it
     ...reported,
-    ...Object.fromEntries(unset.map((name) => [name, ''])),
     deadLetterQueue: Boolean(reported.deadLetterQueue || reported.dlqAfterMaxRetries),
   };
   return (
@@ -236,9 +227,7 @@ export function Options({ queue, reported, unset, sources }: Props) {
       <Card title="Options" actions={<EditOptions queue={queue} options={options} />}>
         <div class="dense">
           <Facts
-            items={Object.fromEntries(
-              supported(options).map(([name, option]) => [option.label, show(options, name, option)]),
-            )}
+            items={Object.fromEntries(OPTIONS.map(([name, option]) => [option.label, show(options, name, option)]))}
             help={Object.fromEntries(OPTIONS.map(([name, { label, help }]) => [label, `${name}: ${help}`]))}
           />
         </div>

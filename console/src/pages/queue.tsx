@@ -24,7 +24,6 @@ interface Detail extends Counts {
   createdAt: string;
   paused: boolean;
   options: QueueOptions;
-  unsetOptions: string[];
   optionSources?: OptionSources;
 }
 
@@ -50,7 +49,7 @@ function tabOfList(params: Record<string, string>) {
 }
 
 function Sections({ queue, detail }: { queue: string; detail: Detail }) {
-  const { totals, options, unsetOptions, optionSources } = detail;
+  const { totals, options, optionSources } = detail;
   const report = useConditions(queue);
   const waits = report.data?.suspended;
   const failures = (
@@ -72,7 +71,7 @@ function Sections({ queue, detail }: { queue: string; detail: Detail }) {
       <Consumers queue={queue} />
     </>
   );
-  const settings = <Options queue={queue} reported={options} unset={unsetOptions} sources={optionSources} />;
+  const settings = <Options queue={queue} reported={options} sources={optionSources} />;
   return (
     <>
       <Conditions queue={queue} report={report} />

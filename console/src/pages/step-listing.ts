@@ -64,6 +64,6 @@ export function unsaved(records: Step[], failedStep: string | null, uncertain: s
 
 /** Steps can have megabytes in total. Without a job, nothing is requested. */
 export function useSteps(job: JobName | null, atLeast = Infinity) {
-  const url = job && v1`jobs/${job.queue}/${job.jobId}/steps?version=2&sagas=true`;
+  const url = job && v1`jobs/${job.queue}/${job.jobId}/steps`;
   return usePoll<Listing>(url, { parse: parseExact, atLeast });
 }

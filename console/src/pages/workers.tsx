@@ -34,7 +34,7 @@ interface WorkerQueue {
   name: string;
   tasks?: string[];
   moreTasks?: boolean;
-  /** Older libraries report only the worker's totals. */
+  /** A worker may report only its totals. */
   slots?: number | null;
   running?: number | null;
 }

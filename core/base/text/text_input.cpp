@@ -6,6 +6,7 @@
 #include <iconv.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdint>
 #include <system_error>
@@ -16,13 +17,22 @@ namespace {
 
 using namespace std::string_view_literals;
 
-constexpr std::size_t kDetectionBytes = 4;
 constexpr std::size_t kChunkBytes = 65536;
 
-/// A short first line from a pipe must not be held back.
-bool can_detect(std::string_view start) {
-    return start.size() >= kDetectionBytes ||
-           (start.size() >= 2 && start.find('\0') == start.npos && valid_utf8(start));
+/// The mark of UTF-32LE begins with that of UTF-16LE, so it comes first.
+constexpr std::pair<std::string_view, std::string_view> kMarks[] = {{kUtf8Bom, "UTF-8"},
+                                                                    {"\xff\xfe\0\0"sv, "UTF-32LE"},
+                                                                    {"\0\0\xfe\xff"sv, "UTF-32BE"},
+                                                                    {"\xff\xfe", "UTF-16LE"},
+                                                                    {"\xfe\xff", "UTF-16BE"}};
+
+/// Whether further bytes could still make `start` a byte order mark or the start of gzip data.
+bool is_too_short(std::string_view start) {
+    const auto continues = [start](std::string_view mark) {
+        return mark.size() > start.size() && mark.starts_with(start);
+    };
+    return continues(kGzipMagic) ||
+           std::ranges::any_of(kMarks, continues, [](const auto& mark) { return mark.first; });
 }
 
 tl::unexpected<Error> unreadable(const std::string& reason) {
@@ -31,39 +41,37 @@ tl::unexpected<Error> unreadable(const std::string& reason) {
 
 } // namespace
 
-const char* wide_encoding(std::string_view start) noexcept {
-    std::string zeros;
-    for (const char c : start.substr(0, kDetectionBytes)) {
-        zeros += c == '\0' ? '0' : 'x';
+std::string_view marked_encoding(std::string_view start) noexcept {
+    for (const auto& [mark, encoding] : kMarks) {
+        if (start.starts_with(mark)) {
+            return encoding;
+        }
     }
-    if (start.starts_with("\xff\xfe\0\0"sv) || zeros == "x000") {
-        return "UTF-32LE";
-    }
-    if (start.starts_with("\0\0\xfe\xff"sv) || zeros == "000x") {
-        return "UTF-32BE";
-    }
-    if (start.starts_with("\xff\xfe") || zeros == "x0x0") {
-        return "UTF-16LE";
-    }
-    return start.starts_with("\xfe\xff") || zeros == "0x0x" ? "UTF-16BE" : nullptr;
+    return {};
 }
 
-Result<void> TextDecoder::detect() {
+Result<void> check_utf8(std::string_view text) {
+    if (text.find('\0') != std::string_view::npos) {
+        return fail(Errc::invalid_argument,
+                    "has a zero byte, as UTF-16 without a byte order mark does");
+    }
+    return valid_utf8(text) ? Result<void>() : fail(Errc::invalid_argument, "is not UTF-8");
+}
+
+Result<void> TextDecoder::start() {
     if (undecoded_.starts_with(kGzipMagic)) {
         return fail(Errc::invalid_argument, "is compressed with gzip; decompress it first");
     }
-    encoding_ = wide_encoding(undecoded_);
-    if (encoding_ == nullptr && !given_.empty() && !undecoded_.starts_with(kUtf8Bom)) {
-        encoding_ = given_.c_str();
+    if (const auto marked = marked_encoding(undecoded_); !marked.empty()) {
+        encoding_ = marked;
     }
-    if (encoding_ == nullptr) {
-        encoding_ = "UTF-8";
+    if (encoding_.empty() || encoding_ == "UTF-8") {
         return {};
     }
-    iconv_t converter = ::iconv_open("UTF-8", encoding_);
+    iconv_t converter = ::iconv_open("UTF-8", encoding_.c_str());
     if (reinterpret_cast<std::intptr_t>(converter) == -1) {
         return fail(Errc::invalid_argument,
-                    std::string("cannot be read as ") + encoding_ + "; save it as UTF-8");
+                    "cannot be read as " + encoding_ + "; save it as UTF-8");
     }
     converter_.reset(converter, ::iconv_close);
     return {};
@@ -79,7 +87,7 @@ Result<std::string> TextDecoder::convert(bool last) {
     std::size_t in_left = undecoded_.size(), out_left = text.size();
     ::iconv(converter_.get(), &in, &in_left, &out, &out_left);
     if (in_left > 0 && (last || errno != EINVAL)) { // EINVAL: the chunk ends inside a character
-        return fail(Errc::invalid_argument, std::string("is not valid ") + encoding_);
+        return fail(Errc::invalid_argument, "is not valid " + encoding_);
     }
     undecoded_.erase(0, undecoded_.size() - in_left);
     text.resize(text.size() - out_left);
@@ -88,12 +96,13 @@ Result<std::string> TextDecoder::convert(bool last) {
 
 Result<void> TextDecoder::feed(std::string_view chunk, bool last, std::string& out) {
     undecoded_ += chunk;
-    if (encoding_ == nullptr) {
-        if (!last && !can_detect(undecoded_)) {
+    if (!started_) {
+        if (!last && is_too_short(undecoded_)) {
             return {};
         }
-        if (auto detected = detect(); !detected) {
-            return detected;
+        started_ = true;
+        if (auto started = start(); !started) {
+            return started;
         }
     }
     const auto converted = convert(last);
@@ -101,7 +110,7 @@ Result<void> TextDecoder::feed(std::string_view chunk, bool last, std::string& o
         return fail(converted.error());
     }
     std::string_view text = *converted;
-    if (std::exchange(at_start_, false) && text.starts_with(kUtf8Bom)) {
+    if (!text.empty() && std::exchange(at_start_, false) && text.starts_with(kUtf8Bom)) {
         text.remove_prefix(kUtf8Bom.size());
     }
     for (const char c : text) {
@@ -115,12 +124,18 @@ Result<void> TextDecoder::feed(std::string_view chunk, bool last, std::string& o
 
 Result<std::string> decode_text(std::string_view bytes) {
     std::string text;
-    return TextDecoder().feed(bytes, true, text).map([&] { return std::move(text); });
+    if (const auto decoded = TextDecoder().feed(bytes, true, text); !decoded) {
+        return fail(decoded.error());
+    }
+    if (const auto checked = check_utf8(text); !checked) {
+        return fail(Errc::invalid_argument, checked.error().message + "; save it as UTF-8");
+    }
+    return text;
 }
 
-std::string decode_secret(std::string_view bytes) {
+Result<std::string> decode_secret(std::string_view bytes) {
     auto text = decode_text(bytes);
-    return text && valid_utf8(*text) ? std::move(*text) : std::string(bytes);
+    return text || valid_utf8(bytes) ? std::move(text) : std::string(bytes);
 }
 
 Result<Descriptor> open_input(const std::string& path) {

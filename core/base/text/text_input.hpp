@@ -13,37 +13,39 @@ namespace queen {
 inline constexpr std::string_view kUtf8Bom = "\xef\xbb\xbf";
 inline constexpr std::string_view kGzipMagic = "\x1f\x8b";
 
-/// The UTF-16 or UTF-32 encoding that the first four bytes indicate, by a byte order mark or by the
-/// zero bytes of ASCII characters. Null for any other input.
-const char* wide_encoding(std::string_view start) noexcept;
+/// The encoding that a byte order mark at the start names; empty without one.
+std::string_view marked_encoding(std::string_view start) noexcept;
+
+/// @errors invalid_argument: the text is not UTF-8, or has a zero byte
+Result<void> check_utf8(std::string_view text);
 
 /// Converts a stream to UTF-8 with LF line endings and no byte order mark. UTF-8 input is not
 /// validated, so that the caller can report the line. Error messages continue a file name.
 class TextDecoder {
 public:
-    /// @param encoding an iconv name for input without a byte order mark; empty detects it
-    explicit TextDecoder(std::string encoding = {}) : given_(std::move(encoding)) {}
+    /// @param encoding an iconv name for input without a byte order mark; empty means UTF-8
+    explicit TextDecoder(std::string encoding = {}) : encoding_(std::move(encoding)) {}
 
     /// Appends the decoded text to `out`. Chunks may end anywhere.
     /// @errors invalid_argument: compressed input, or invalid UTF-16 or UTF-32
     Result<void> feed(std::string_view chunk, bool last, std::string& out);
 
 private:
-    Result<void> detect();
+    Result<void> start();
     Result<std::string> convert(bool last);
 
-    std::string given_;
+    std::string encoding_;
     std::string undecoded_;
-    const char* encoding_ = nullptr;  ///< null until detected
     std::shared_ptr<void> converter_; ///< iconv; null for UTF-8
+    bool started_ = false;
     bool at_start_ = true;
     bool after_cr_ = false;
 };
 
-/// Decodes a whole input. @errors invalid_argument, as TextDecoder
+/// Decodes a whole input. @errors invalid_argument, as TextDecoder and check_utf8()
 Result<std::string> decode_text(std::string_view bytes);
-/// The same for a secret. A binary key, which is not text in any encoding, stays unchanged.
-std::string decode_secret(std::string_view bytes);
+/// The same for a secret. A binary key, whose bytes are not valid UTF-8, stays unchanged.
+Result<std::string> decode_secret(std::string_view bytes);
 
 /// Opens a file or a pipe for reading. @errors invalid_argument: "cannot be read: REASON"
 Result<Descriptor> open_input(const std::string& path);

@@ -77,6 +77,9 @@ std::size_t cursor_hash(const LeasedCursor& cursor) {
 
 AckItemResult result_of(const AckItem& item, std::string_view outcome, const AckEffect& effect) {
     // Clients resend an ack whose response they lost, but a nack behind the cursor is too late.
+    if (outcome == "late") {
+        outcome = "noop"; // Queen MQ's clients expect this response
+    }
     const bool resent = outcome == "noop" && item.status == AckStatus::completed;
     const char* const reason = resent ? nullptr : ack_errors::of_outcome(outcome);
     return {.success = reason == nullptr,
@@ -322,6 +325,8 @@ private:
             tally.dropped += result.dropped ? 1U : 0U;
         }
         if (row) {
+            tally.requests.dead_letters +=
+                static_cast<std::uint64_t>(std::ranges::count(row->outcomes, "late"));
             tally.add_effect(request_.group, *row);
             parts_.announcer.completed(request_.tenant, row->queue, request_.group, finished.count,
                                        finished.seconds);

@@ -4,8 +4,8 @@
 #include "base/workers.hpp"
 #include "broker/ack/ack_item.hpp"
 #include "broker/ack/ack_registry.hpp"
-#include "broker/cluster/announce.hpp"
 #include "broker/engine.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "metrics/activity.hpp"
 
 #include <memory>

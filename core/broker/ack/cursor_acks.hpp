@@ -3,7 +3,7 @@
 #include "broker/ack/ack_item.hpp"
 #include "broker/ack/ack_registry.hpp"
 #include "broker/claims/completion.hpp"
-#include "broker/cluster/announce.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "metrics/activity.hpp"
 #include "store/arguments.hpp"
 

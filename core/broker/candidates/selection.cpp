@@ -79,7 +79,7 @@ void HeldSelection::settle(const ClaimResult& result, bool auto_ack, SteadyTime 
         plugin::Verdict verdict{.partition = partition.partition,
                                 .partition_id = partition.partition_id};
         const bool shared = partition.mode == ClaimedPartition::Mode::shared;
-        const bool held = !auto_ack && !shared;
+        const bool held = (!auto_ack || partition.lease_left) && !shared;
         verdict.kind = held ? plugin::VerdictKind::took_leased : plugin::VerdictKind::took_acked;
         verdict.drained = partition.drained;
         for (const auto& segment : partition.segments) {

@@ -29,11 +29,17 @@ struct ClaimedSegment {
     std::int32_t priority = 0;
     std::int32_t failures = 0; ///< their earlier `failed` acks; 0 in a cumulative batch
     std::optional<WallTime> first_delivered_at{}; ///< see date_lost_deliveries()
+    // decrypt_batches() sets these two.
+    std::shared_ptr<const DecodedSegment> decoded{};
+    /// Of the claimed frames, if any is encrypted; nullopt for one that no key decrypts.
+    std::vector<std::optional<std::string>> plaintexts{};
 
     std::size_t size() const noexcept {
         return shared ? shared->size() : stated_segment_size(blob);
     }
-    Decoded decode() const { return shared ? shared->decode() : decode_segment(blob); }
+    Decoded decode() const {
+        return decoded ? Decoded(decoded) : shared ? shared->decode() : decode_segment(blob);
+    }
 };
 
 struct ClaimedJob {
@@ -64,7 +70,7 @@ struct ClaimedPartition {
     std::string partition;
     Uuid partition_id;
     Mode mode = Mode::cumulative;
-    std::optional<std::chrono::milliseconds> lease_left; ///< nullopt with auto-ack
+    std::optional<std::chrono::milliseconds> lease_left; ///< nullopt if auto-ack has consumed it
     bool drained = false;                                ///< the batch ends with the last message
     bool last_delivery = false; ///< its only message may be what kills its consumers
     std::vector<ClaimedSegment> segments;

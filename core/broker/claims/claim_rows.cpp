@@ -41,17 +41,17 @@ void add_claim(ClaimResult& result, const VerdictRow& verdict, ClaimRow& row, bo
     using Mode = ClaimedPartition::Mode;
     const auto& ranges = row.offsets.ranges;
     const bool exhausted = row.kind == "exhausted";
+    const bool is_leased = !auto_ack || exhausted || row.kind == "unconfirmed";
     auto& batches = exhausted ? result.exhausted : result.partitions;
     if (batches.empty() || batches.back().partition_id != row.partition_id) {
-        batches.push_back(
-            {.queue = verdict.queue,
-             .partition = verdict.partition,
-             .partition_id = row.partition_id,
-             .mode = ranges.empty()   ? Mode::cumulative
-                     : verdict.shared ? Mode::shared
-                                      : Mode::individual,
-             .lease_left = auto_ack && !exhausted ? std::nullopt : std::optional(row.lease_ms),
-             .drained = verdict.drained == true && is_forgotten(verdict)});
+        batches.push_back({.queue = verdict.queue,
+                           .partition = verdict.partition,
+                           .partition_id = row.partition_id,
+                           .mode = ranges.empty()   ? Mode::cumulative
+                                   : verdict.shared ? Mode::shared
+                                                    : Mode::individual,
+                           .lease_left = is_leased ? std::optional(row.lease_ms) : std::nullopt,
+                           .drained = verdict.drained == true && is_forgotten(verdict)});
     }
     ClaimedPartition& batch = batches.back();
     batch.last_delivery = row.kind == "last";

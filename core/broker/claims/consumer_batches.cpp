@@ -36,13 +36,13 @@ struct SourceOffers {
     QUEEN_SQL_ROW(offers, counts, ignore_priority, want_load)
 };
 
-using Consume = Query<std::vector<ConsumedRow>(Completions, std::vector<ClaimTerms>,
-                                               std::vector<Candidate>, std::optional<SourceOffers>,
-                                               bool wait, Bytea cached, bool shared)>;
+using Consume = Query<std::vector<ConsumedRow>(
+    Completions, std::vector<ClaimTerms>, std::vector<Candidate>, std::optional<SourceOffers>,
+    bool wait, Bytea cached, bool shared, bool auto_ack)>;
 
 // These differ only in their metrics and priority.
 constexpr const char* kConsumeText =
-    "select * from queen.log_consume_v4($1, $2, $3, $4, $5, $6, $7)";
+    "select * from queen.log_consume_v4($1, $2, $3, $4, $5, $6, $7, $8)";
 const Consume kPopList{"pop_list", kConsumeText, {.lane = Lane::pop}};
 const Consume kListWithBacklogs{"pop_list_backlog", kConsumeText, {.lane = Lane::pop}};
 const Consume kPinned{"pop_specific", kConsumeText, {.lane = Lane::pop}};
@@ -69,7 +69,7 @@ public:
                             : offers_               ? kListWithBacklogs
                                                     : kPopList;
         QUEEN_TRY(auto rows, database.run(query(completions_, pops_, candidates_, offers_, wait,
-                                                cached, shared_)
+                                                cached, shared_, auto_ack_)
                                               .until(deadline)
                                               .accepting_unreplicated(auto_ack_)));
         results_ = read_claims(rows, pops_, segments_);

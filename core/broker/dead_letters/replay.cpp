@@ -2,7 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "base/text/text.hpp"
-#include "broker/cluster/announce.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/messages/message_view.hpp"
 #include "broker/push/append.hpp"
 #include "broker/push/encryption.hpp"
@@ -88,6 +88,10 @@ Result<void> convert_payload(DeadLetter& letter, bool encrypt, const Cipher* cip
     if (encrypt && !letter.encrypted) {
         letter.payload = cipher->seal(letter.payload);
     } else if (!encrypt && letter.encrypted) {
+        if (queue != letter.queue) {
+            return fail(Errc::conflict, "this dead letter is encrypted, and queue " + queue +
+                                            " is not; set its encryptionEnabled first");
+        }
         std::string scratch;
         const auto opened = decrypt(letter.payload, true, cipher, scratch);
         if (!opened) {
@@ -177,7 +181,7 @@ class Replayer::Batch {
 public:
     Batch(Replayer& owner, std::string_view tenant, std::vector<DeadLetter> letters,
           const ReplayTarget& target)
-        : owner_(owner), tenant_(tenant), recipients_(target.recipients) {
+        : owner_(owner), tenant_(tenant), recipients_(target.recipients.value_or(kFailedGroup)) {
         for (DeadLetter& letter : letters) {
             Replay replay{.letter_id = letter.id,
                           .queue = target.queue.value_or(letter.queue),
@@ -368,7 +372,7 @@ Task<Replay> Replayer::replay(std::string_view tenant, Uuid letter_id, ReplayTar
 }
 
 Task<Replay> Replayer::replay_newest(std::string_view tenant, const MessageAddress& address,
-                                     Recipients recipients) {
+                                     std::optional<Recipients> recipients) {
     QUEEN_AWAIT(auto found, newest_dead_letter(database_, tenant, address));
     if (!found || !*found) {
         co_return found ? Replay{} : Replay{Replay::Status::failed, found.error()};
@@ -378,6 +382,9 @@ Task<Replay> Replayer::replay_newest(std::string_view tenant, const MessageAddre
 }
 
 Task<Replay> Replayer::replay_one(std::string_view tenant, DeadLetter letter, ReplayTarget target) {
+    if (!target.recipients && target.queue.value_or(letter.queue) != letter.queue) {
+        target.recipients.emplace();
+    }
     std::vector<DeadLetter> letters;
     letters.push_back(std::move(letter));
     Batch batch(*this, tenant, std::move(letters), target);

@@ -17,10 +17,11 @@ struct Recipients {
 };
 inline const Recipients kFailedGroup{.failed_group = true};
 
-/// Where a dead letter is replayed. The default is where it came from.
+/// Where a dead letter is replayed. The default is where it came from, for the group that failed.
+/// Another queue may have other groups, so there the default is all of them.
 struct ReplayTarget {
     std::optional<std::string> queue, partition;
-    Recipients recipients{};
+    std::optional<Recipients> recipients{};
 };
 
 struct Replay {
@@ -77,7 +78,7 @@ public:
     Task<Replay> replay(std::string_view tenant, Uuid letter_id, ReplayTarget target);
     /// Replays the newest dead letter of a message.
     Task<Replay> replay_newest(std::string_view tenant, const MessageAddress& address,
-                               Recipients recipients);
+                               std::optional<Recipients> recipients);
     /// Replays dead letters in batches, in order. Stops at the first failure, so that a retry keeps
     /// the order.
     Task<BulkResult> replay_all(std::string_view tenant, std::span<const Uuid> ids,

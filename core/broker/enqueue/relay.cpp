@@ -2,7 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "base/repeat.hpp"
-#include "broker/cluster/announce.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/push/append.hpp"
 #include "broker/push/dedup_cache.hpp"
 #include "broker/timers/delayed_message.hpp"

@@ -13,13 +13,13 @@ namespace {
 constexpr std::int64_t kRecordOverhead = 80;
 
 constexpr std::string_view kCorrupt = "CORRUPT_MESSAGE";
+constexpr std::string_view kUndecryptable = "UNDECRYPTABLE";
 
 struct Written {
     std::int64_t next = 0; ///< the offset after the last record
     std::int64_t bytes = 0;
     std::string_view error{};
     std::int64_t skipped = 0; ///< offsets whose payloads retention has freed
-    bool undecryptable = false;
 };
 
 Written write_records(json::Writer& out, const LogSlice& slice, std::int64_t from,
@@ -53,8 +53,11 @@ Written write_records(json::Writer& out, const LogSlice& slice, std::int64_t fro
              ++i) {
             const Frame& frame = frames[i];
             const auto rendered = decrypt(frame.payload, frame.encrypted, cipher, scratch);
-            const auto [payload, headers, options, wrapped] =
-                detach_headers(rendered.value_or(frame.payload));
+            if (!rendered) {
+                written.error = kUndecryptable;
+                return written;
+            }
+            const auto [payload, headers, options, wrapped] = detach_headers(*rendered);
             const auto size = std::ssize(payload) + std::ssize(headers) +
                               std::ssize(frame.transaction_id) + kRecordOverhead;
             if (written.bytes > 0 && written.bytes + size > max_bytes) {
@@ -66,10 +69,6 @@ Written write_records(json::Writer& out, const LogSlice& slice, std::int64_t fro
                 out.key("priority").integer(at->second);
             }
             out.key("transactionId").string(frame.transaction_id);
-            if (!rendered) {
-                out.key("undecryptable").boolean(true);
-                written.undecryptable = true;
-            }
             if (!headers.empty()) {
                 out.key("headers").raw(headers);
             }
@@ -106,7 +105,7 @@ FetchResponse write_fetch_response(std::span<const FetchEntry> entries,
             out.key("error").string(written.error);
         }
         out.end_object();
-        if (written.undecryptable) {
+        if (written.error == kUndecryptable) {
             response.undecryptable.emplace_back(entry.name.queue);
         }
         if (written.error == kCorrupt) {

@@ -1,6 +1,5 @@
 #include "broker/fetch/fetcher.hpp"
 
-#include "broker/segments.hpp"
 #include "model/names.hpp"
 #include "store/batcher.hpp"
 #include "store/database.hpp"
@@ -27,7 +26,6 @@ struct SliceRow {
     std::vector<std::int64_t> bases;
     std::vector<WallTime> times;
     std::vector<std::string> blobs;
-    Uuid partition_id; ///< known if there are segments
     std::vector<std::int64_t> prioritized;
     std::vector<std::int32_t> priorities;
 };
@@ -40,17 +38,16 @@ struct TenantPartition {
 /// The limits apply to compressed bytes, to within a segment.
 const Query<std::vector<SliceRow>(Tenant, std::vector<FetchEntry>, std::int64_t max_bytes)> kFetch{
     "fetch", R"sql(
-select f.*, p.id, coalesce(p.offsets, '{}'), coalesce(p.priorities, '{}')
+select f.*, coalesce(p.offsets, '{}'), coalesce(p.priorities, '{}')
 from queen.log_fetch_v1($1, $2, $3, $4, $5, $6) f left join lateral (
-    select k.id, r.* from queen._find_partition($1, $2[f.n], $3[f.n]) k,
+    select r.* from queen._find_partition($1, $2[f.n], $3[f.n]) k,
                           queen.log_priorities_v1(k.id, $4[f.n], f.bases[cardinality(f.bases)]) r
     where f.bases <> '{}' offset 0) p on true)sql",
     kRead};
 const Query<std::vector<BoundsRow>(std::vector<TenantPartition>)> kBounds{
     "fetch_bounds", "select * from queen.log_bounds_v1($1, $2, $3)", kRead};
 
-Task<Result<std::vector<LogSlice>>> read_slices(Database& database, Segments& segments,
-                                                const FetchRequest& request,
+Task<Result<std::vector<LogSlice>>> read_slices(Database& database, const FetchRequest& request,
                                                 std::int64_t max_bytes) {
     QUEEN_TRY(auto rows, database.run(kFetch(request.tenant, request.entries, max_bytes)));
     std::vector<LogSlice> slices(request.entries.size());
@@ -58,8 +55,7 @@ Task<Result<std::vector<LogSlice>>> read_slices(Database& database, Segments& se
         LogSlice& slice = slices.at(row.entry.number - 1);
         slice.bounds = row.entry.bounds();
         for (std::size_t i = 0; i < row.bases.size(); ++i) {
-            segments.report(row.partition_id, Offset{row.bases[i]}, row.blobs.at(i));
-            slice.segments.push_back({row.bases[i], row.times.at(i), std::move(row.blobs[i])});
+            slice.segments.push_back({row.bases[i], row.times.at(i), std::move(row.blobs.at(i))});
         }
         for (std::size_t i = 0; i < row.prioritized.size(); ++i) {
             slice.priorities[row.prioritized[i]] = row.priorities.at(i);
@@ -128,9 +124,9 @@ struct Fetcher::Progress {
     ResponseBudget::Reservation memory;
 };
 
-Fetcher::Fetcher(Database& database, Segments& segments, Parking& parking, Workers& workers,
-                 Ticker& ticker, const Clock& clock, Options options)
-    : database_(database), segments_(segments), clock_(clock), options_(options),
+Fetcher::Fetcher(Database& database, Parking& parking, Workers& workers, Ticker& ticker,
+                 const Clock& clock, Options options)
+    : database_(database), clock_(clock), options_(options),
       burst_(workers, ticker, clock), long_poll_{parking, workers, burst_,
                                                  ticker,  clock,   options.max_parked},
       bounds_(std::make_unique<BoundsReads>(
@@ -160,7 +156,7 @@ Task<Result<PollOutcome>> Fetcher::poll(const FetchRequest& request, Progress& p
         progress.memory = options_.responses->reserve(max_bytes);
         max_bytes = progress.memory.bytes();
     }
-    QUEEN_AWAIT(const auto slices, read_slices(database_, segments_, request, max_bytes));
+    QUEEN_AWAIT(const auto slices, read_slices(database_, request, max_bytes));
     if (!slices) { // unlike a pop, a fetch has no valid empty response without the database
         progress.response = fail(slices.error());
         outcome.over = true;

@@ -17,8 +17,6 @@ class Batcher;
 
 namespace queen::broker {
 
-class Segments;
-
 struct FetchRequest {
     std::string tenant;
     std::vector<FetchEntry> entries;
@@ -41,8 +39,8 @@ public:
         metrics::QueueEvents* events = nullptr; ///< receives unreadable messages; may be null
     };
 
-    Fetcher(store::Database& database, Segments& segments, Parking& parking, Workers& workers,
-            Ticker& ticker, const Clock& clock, Options options);
+    Fetcher(store::Database& database, Parking& parking, Workers& workers, Ticker& ticker,
+            const Clock& clock, Options options);
     ~Fetcher();
 
     /// @param stop ends the wait
@@ -57,7 +55,6 @@ private:
     Task<Result<PollOutcome>> poll(const FetchRequest& request, Progress& progress, bool again);
 
     store::Database& database_;
-    Segments& segments_;
     const Clock& clock_;
     const Options options_;
     BurstWorkers burst_;

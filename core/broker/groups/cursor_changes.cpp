@@ -1,7 +1,7 @@
 #include "broker/groups/cursor_changes.hpp"
 
 #include "base/await.hpp"
-#include "broker/cluster/announce.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/pop/pop.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"

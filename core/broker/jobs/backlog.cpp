@@ -1,6 +1,6 @@
 #include "broker/jobs/backlog.hpp"
 
-#include "broker/cluster/announce.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "store/database.hpp"
 
 namespace queen::broker {

@@ -1,8 +1,8 @@
 #include "broker/jobs/find_jobs.hpp"
 
 #include "base/json/json.hpp"
-#include "broker/cluster/announce.hpp"
 #include "broker/jobs/all_jobs.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "store/database.hpp"
 
 namespace queen::broker {

@@ -1,11 +1,11 @@
 #include "broker/jobs/jobs.hpp"
 
 #include "base/await.hpp"
-#include "broker/cluster/announce.hpp"
 #include "broker/dead_letters/replay.hpp"
 #include "broker/jobs/payload_reader.hpp"
 #include "broker/jobs/staged_statements.hpp"
 #include "broker/jobs/stored_value.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timers.hpp"
 #include "model/names.hpp"
@@ -106,7 +106,7 @@ Task<Result<void>> replay_job(Engine& engine, JobName job, Uuid dead_letter) {
     if (!dead_letter.known()) {
         co_return fail(Errc::conflict, "the job is dead, and has no dead letter to run again");
     }
-    const ReplayTarget target{.queue = {}, .partition = {}, .recipients = kFailedGroup};
+    const ReplayTarget target;
     QUEEN_AWAIT(const Replay replay, engine.replayer.replay(job.tenant, dead_letter, target));
     // Without an error, this or a concurrent call has replayed it.
     co_return replay.error.message.empty() ? Result<void>() : fail(replay.error);

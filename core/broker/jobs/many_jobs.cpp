@@ -1,9 +1,9 @@
 #include "broker/jobs/many_jobs.hpp"
 
 #include "base/json/json.hpp"
-#include "broker/cluster/announce.hpp"
 #include "broker/groups/cursor_changes.hpp"
-#include "broker/stats/event_reporter.hpp"
+#include "broker/long_polling/announce.hpp"
+#include "broker/statistics/event_reporter.hpp"
 #include "broker/timers/timers.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"

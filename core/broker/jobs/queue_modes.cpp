@@ -10,10 +10,9 @@ using namespace store;
 
 constexpr std::chrono::seconds kModeLifetime{5}; ///< a guess
 
-const Query<std::optional<std::int32_t>(Tenant, Text queue)> kQueueMode{
+const Query<std::optional<std::int32_t>(Tenant, Text queue, bool create)> kQueueMode{
     "queue_mode",
-    "select (ack_mode = 'individual')::int + (ordering = 'none')::int from queen.queues "
-    "where tenant_id = $1 and name = $2",
+    "select queen.job_queue_mode_v1($1, $2, $3)",
     {.lane = Lane::push, .repeat = Repeat::once}};
 
 } // namespace
@@ -31,7 +30,8 @@ Task<Result<QueueMode>> QueueModes::find(Database& database, std::string_view te
             co_return found->second;
         }
     }
-    QUEEN_TRY(const auto number, database.run(kQueueMode(tenant, queue).owned_by(tenant)));
+    const bool create = needed == QueueMode::individual;
+    QUEEN_TRY(const auto number, database.run(kQueueMode(tenant, queue, create).owned_by(tenant)));
     const std::lock_guard lock(mutex_);
     co_return known_[key] = static_cast<QueueMode>(number.value_or(0));
 }

@@ -19,13 +19,13 @@ enum class QueueMode {
     unordered   ///< has priorities
 };
 
-/// Tells producers when their queue ignores a job field. Only the database decides what is stored,
-/// so a stale entry costs nothing but a warning.
+/// Finds out whether a queue supports the job fields that a producer sends.
 /// Locks: `mutex_` is a leaf.
 /// @thread any
 class QueueModes {
 public:
-    /// The queue's mode. One that is at least `needed` may be a few seconds old.
+    /// The queue's mode. One that is at least `needed` may be a few seconds old. If `needed` is
+    /// `individual`, a missing queue is created with that mode.
     Task<Result<QueueMode>> find(store::Database& database, std::string_view tenant,
                                  std::string_view queue, QueueMode needed, SteadyTime now);
 

@@ -1,7 +1,7 @@
 #pragma once
 #include "broker/jobs/jobs.hpp"
 #include "broker/push/encryption.hpp"
-#include "broker/stats/event_reporter.hpp"
+#include "broker/statistics/event_reporter.hpp"
 #include "model/encryption.hpp"
 
 #include <string>

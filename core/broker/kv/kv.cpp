@@ -41,9 +41,9 @@ const Query<Versions(std::vector<Put>)> kPutMulti{
 const Query<Results(std::vector<KeyClaim>)> kClaimKeys{
     "kv_claim", "select queen.kv_claim_v1($1)", {.lane = Lane::push, .growth = Growth::data}};
 const Query<Results(Tenant, Jsonb ops)> kReadKeys{
-    "kv_read", "select queen.kv_apply_v1($1, $2)", {.lane = Lane::pop, .repeat = Repeat::once}};
+    "kv_read", "select queen.kv_apply_v2($1, $2)", {.lane = Lane::pop, .repeat = Repeat::once}};
 const Query<Results(Tenant, Jsonb ops)> kWriteKeys{
-    "kv_write", "select queen.kv_apply_v1($1, $2)" QUEEN_REPLICATED, {.lane = Lane::push}};
+    "kv_write", "select queen.kv_apply_v2($1, $2)" QUEEN_REPLICATED, {.lane = Lane::push}};
 const Query<std::string(Tenant, Jsonb ops)> kLocks{
     "kv_locks", "select queen.kv_locks_v1($1, $2)" QUEEN_REPLICATED};
 const Query<std::string(Tenant, Jsonb page, bool include_expired)> kKvList{

@@ -89,15 +89,16 @@ Result<KvOutcome> read_kv_conflict(const Error& error) {
     if (error.sqlstate != kKvConflictState) {
         return fail(error);
     }
-    const std::string_view message = error.message; // "text (detail)"
+    const std::string_view message = error.message; // "text (detail)value"
     const auto begin = message.find('(') + 1;
-    const auto document = json::Document::parse(message.substr(begin, message.rfind(')') - begin));
+    const auto end = message.rfind(')');
+    const auto document = json::Document::parse(message.substr(begin, end - begin));
     const json::Value detail = document ? document->root() : json::Value();
     const auto index = detail["index"].integer();
     const auto version = detail["version"].integer();
-    auto value = from_hex(detail["value"].string());
+    auto value = from_hex(message.substr(end + 1));
     if (!index || !version || !value) {
-        return fail(Errc::internal, "kv_apply_v1 raised an error with an invalid detail");
+        return fail(Errc::internal, "kv_apply_v2 raised an error with an invalid detail");
     }
     return KvOutcome{.conflict = KvConflict{static_cast<std::size_t>(*index),
                                             std::string(detail["reason"].string()), *version,

@@ -3,7 +3,6 @@
 #include "base/text/text.hpp"
 #include "broker/messages/message_queries.hpp"
 #include "broker/messages/message_view.hpp"
-#include "broker/segments.hpp"
 #include "model/segment.hpp"
 
 #include <algorithm>
@@ -156,7 +155,6 @@ Task<Report> MessageBrowser::read_page(std::string_view tenant, const MessageFil
         QUEEN_TRY(const auto blobs, read_segments(database_, batch));
         for (std::size_t i = 0; i < batch.size(); ++i, ++done) {
             if (const auto& blob = blobs[i]) {
-                segments_.report(batch[i].partition_id, batch[i].base, *blob);
                 writer.write(runs[done], *blob);
             }
         }
@@ -192,7 +190,6 @@ Task<Report> MessageBrowser::read_message(std::string_view tenant, const Message
     QUEEN_TRY(const auto found, find_message(database_, tenant, address));
     MessageAddress exact = address;
     if (found && found->segment) {
-        segments_.report(address.partition_id, found->segment->base, found->segment->blob);
         exact.offset = found->offset;
     }
     QUEEN_TRY(const auto letter, newest_dead_letter(database_, tenant, exact));

@@ -9,8 +9,6 @@ class Cipher;
 
 namespace queen::broker {
 
-class Segments;
-
 /// An absent filter matches everything.
 struct MessageFilter {
     std::optional<std::string> queue, partition, name_space, task;
@@ -35,9 +33,9 @@ public:
 
     /// @param reads not those of the statistics, so that browsing cannot starve them
     /// @param cipher null: encrypted payloads are shown as their envelopes
-    MessageBrowser(store::Database& database, Segments& segments, SharedReads& reads,
-                   const Clock& clock, const Cipher* cipher)
-        : database_(database), segments_(segments), reads_(reads), cipher_(cipher), pager_(clock) {}
+    MessageBrowser(store::Database& database, SharedReads& reads, const Clock& clock,
+                   const Cipher* cipher)
+        : database_(database), reads_(reads), cipher_(cipher), pager_(clock) {}
 
     /// Lists messages, newest first.
     /// @errors invalid_argument: an offset beyond kMaxSkipped at which no page ended
@@ -52,7 +50,6 @@ private:
     Task<Report> read_message(std::string_view tenant, const MessageAddress& address);
 
     store::Database& database_;
-    Segments& segments_;
     SharedReads& reads_;
     const Cipher* cipher_;
     Pager<MessageKey> pager_;

@@ -23,19 +23,18 @@ Task<Result<void>> visit_message(Engine& engine, Uuid partition_id, Offset offse
     }
     const Frame& frame = frames[index];
     std::string decrypted;
-    const auto payload =
-        decrypt(frame.payload, frame.encrypted, engine.encryption.cipher(), decrypted);
-    const Content content = detach_headers(payload.value_or(frame.payload));
-    DeliveredMessage message{frame.message_id,
-                             frame.trace_id,
-                             frame.transaction_id,
-                             frame.producer_sub,
-                             content.payload,
-                             content.headers,
-                             offset,
-                             segment->created_at,
-                             0};
-    message.undecryptable = !payload;
+    QUEEN_TRY(const auto payload,
+              decrypt(frame.payload, frame.encrypted, engine.encryption.cipher(), decrypted));
+    const Content content = detach_headers(payload);
+    const DeliveredMessage message{frame.message_id,
+                                   frame.trace_id,
+                                   frame.transaction_id,
+                                   frame.producer_sub,
+                                   content.payload,
+                                   content.headers,
+                                   offset,
+                                   segment->created_at,
+                                   0};
     visit(message);
     co_return {};
 }

@@ -14,9 +14,9 @@
 #pragma once
 #include "base/async_mutex.hpp"
 #include "broker/candidates/reseed_pages.hpp"
-#include "broker/cluster/announce.hpp"
-#include "broker/cluster/hint_batch.hpp"
-#include "broker/cluster/queue_holders.hpp"
+#include "broker/long_polling/announce.hpp"
+#include "broker/long_polling/queue_holders.hpp"
+#include "broker/peers/hint_batch.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/encryption.hpp"
 

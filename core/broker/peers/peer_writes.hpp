@@ -1,8 +1,8 @@
 #pragma once
 #include "base/task.hpp"
 #include "base/workers.hpp"
-#include "broker/cluster/announce.hpp"
 #include "broker/engine.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/pop/consumers.hpp"
 #include "broker/work_probe.hpp"
 #include "model/uuid7.hpp"

@@ -4,9 +4,8 @@
 #include "base/text/text.hpp"
 #include "broker/ack/ack_registry.hpp"
 #include "broker/claims/consumer_batches.hpp"
-#include "broker/cluster/announce.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/pop/pop_state.hpp"
-#include "model/encryption.hpp"
 #include "model/frame.hpp"
 #include "model/headers.hpp"
 #include "model/job_fields.hpp"
@@ -63,6 +62,13 @@ AckRegistry::Origin origin_of(std::string_view tenant, const ClaimedPartition& b
                                        : std::nullopt};
 }
 
+std::string_view payload_of(const ClaimedSegment& segment, const Frame& frame, std::size_t index) {
+    if (!segment.plaintexts.empty()) {
+        return segment.plaintexts[index].value();
+    }
+    return frame.payload.empty() ? "null" : frame.payload;
+}
+
 template <class Visit>
 Result<void> read_frames(const ClaimedSegment& segment, Visit visit) {
     const auto decoded = segment.decode();
@@ -77,7 +83,8 @@ Result<void> read_frames(const ClaimedSegment& segment, Visit visit) {
                                        " frames, the claim covers " + std::to_string(end));
     }
     for (std::size_t i = segment.start; i < end; ++i) {
-        visit(frames[i], Offset{segment.base.value() + static_cast<std::int64_t>(i)});
+        visit(frames[i], payload_of(segment, frames[i], i - segment.start),
+              Offset{segment.base.value() + static_cast<std::int64_t>(i)});
     }
     return {};
 }
@@ -173,40 +180,38 @@ Delivery::Partition Delivery::partition(std::size_t index) const {
 
 std::vector<std::string> Delivery::read(std::size_t index,
                                         const std::function<void(const DeliveredMessage&)>& visit) {
-    const ClaimedPartition& batch = pop_->partitions.at(index);
+    ClaimedPartition& batch = pop_->partitions.at(index);
     const Pop::Options& options = pop_->context.options;
     const bool auto_ack = pop_->request.auto_ack;
     hashes_.resize(partitions());
     hashes_[index].clear();
     std::vector<std::string> damage;
-    std::string decrypted;
-    bool sealed = false;
     CarriedOptions carried;
-    for (const ClaimedSegment& segment : batch.segments) {
-        const auto done = read_frames(segment, [&](const Frame& frame, Offset offset) {
-            const auto payload = decrypt(frame.payload, frame.encrypted, options.cipher, decrypted);
-            const auto content = detach_headers(payload.value_or(frame.payload));
-            sealed = sealed || !payload;
-            carried.read(content.options);
-            if (contains(batch.expired, offset)) {
-                count_expired_lease(*pop_, batch.queue, carried.task());
-            }
-            static const ClaimedJob kUntracked;
-            const auto found = batch.jobs.find(offset);
-            const ClaimedJob& job = found != batch.jobs.end() ? found->second : kUntracked;
-            if (job.has_steps && !auto_ack) { // a job with steps is likely to wait again
-                pop_->context.held_messages.add({pop_->lease_id, batch.partition_id, offset},
-                                                frame);
-            }
-            visit({frame.message_id, frame.trace_id, frame.transaction_id, frame.producer_sub,
-                   content.payload, content.headers, offset, segment.created_at,
-                   segment.attempt + job.attempts, batch.last_delivery, segment.priority, job.id,
-                   !payload, segment.failures + job.failures, job.has_steps, carried.members(),
-                   segment.first_delivered_at, contains(batch.interrupted, offset)});
-            if (!auto_ack && options.registry != nullptr) {
-                hashes_[index].push_back(hash_transaction_id(frame.transaction_id));
-            }
-        });
+    for (ClaimedSegment& segment : batch.segments) {
+        const auto done =
+            read_frames(segment, [&](const Frame& frame, std::string_view payload, Offset offset) {
+                const auto content = detach_headers(payload);
+                carried.read(content.options);
+                if (contains(batch.expired, offset)) {
+                    count_expired_lease(*pop_, batch.queue, carried.task());
+                }
+                static const ClaimedJob kUntracked;
+                const auto found = batch.jobs.find(offset);
+                const ClaimedJob& job = found != batch.jobs.end() ? found->second : kUntracked;
+                if (job.has_steps && !auto_ack) { // a job with steps is likely to wait again
+                    pop_->context.held_messages.add({pop_->lease_id, batch.partition_id, offset},
+                                                    frame);
+                }
+                visit({frame.message_id, frame.trace_id, frame.transaction_id, frame.producer_sub,
+                       content.payload, content.headers, offset, segment.created_at,
+                       segment.attempt + job.attempts, batch.last_delivery, segment.priority,
+                       job.id, segment.failures + job.failures, job.has_steps, carried.members(),
+                       segment.first_delivered_at, contains(batch.interrupted, offset)});
+                if (!auto_ack && options.registry != nullptr) {
+                    hashes_[index].push_back(hash_transaction_id(frame.transaction_id));
+                }
+            });
+        segment.decoded.reset(); // the response has its own copy
         if (!done) {
             damage.push_back(describe_damage(batch, segment, done.error(), auto_ack));
             if (!auto_ack && batch.mode != Mode::shared) {
@@ -214,13 +219,9 @@ std::vector<std::string> Delivery::read(std::size_t index,
             }
         }
     }
-    using Event = metrics::QueueEvent::Kind;
-    if (sealed) {
-        pop_->context.activity->events.add(
-            {pop_->request.tenant, batch.queue, Event::undecryptable});
-    }
     if (!damage.empty()) {
-        pop_->context.activity->events.add({pop_->request.tenant, batch.queue, Event::corrupt});
+        pop_->context.activity->events.add(
+            {pop_->request.tenant, batch.queue, metrics::QueueEvent::Kind::corrupt});
     }
     return damage;
 }

@@ -26,8 +26,7 @@ struct DeliveredMessage {
     std::int32_t attempt;
     bool last_delivery = false; ///< a lease has expired, and maxDeliveries permits no more
     std::int32_t priority = 0;
-    std::string_view job_id{};  ///< empty unless the job is tracked
-    bool undecryptable = false; ///< the payload is still its encrypted envelope
+    std::string_view job_id{}; ///< empty unless the job is tracked
     std::int32_t failures = 0;
     bool has_steps = false;
     std::string_view options{};                   ///< see JobFields::members()

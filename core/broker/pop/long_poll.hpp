@@ -1,7 +1,7 @@
 #pragma once
 #include "base/task.hpp"
 #include "base/workers.hpp"
-#include "broker/cluster/parking.hpp"
+#include "broker/long_polling/parking.hpp"
 
 #include <functional>
 #include <optional>

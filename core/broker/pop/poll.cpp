@@ -2,8 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "broker/candidates/sources.hpp"
-#include "broker/cluster/announce.hpp"
-#include "broker/segments.hpp"
+#include "broker/long_polling/announce.hpp"
 
 #include <algorithm>
 
@@ -175,10 +174,6 @@ void Poll::add_to_batch(ClaimResult& result) {
     for (auto& partition : result.partitions) {
         for (const auto& entry : sources) {
             entry.source->learn(scope().queue, partition.partition, partition.partition_id);
-        }
-        // Only a batch that starts inside a segment shows that the segment is read more than once.
-        if (const auto& all = partition.segments; !all.empty() && all[0].start > 0) {
-            context.segments.report(partition.partition_id, all[0].base, all[0].blob);
         }
         partition.queue = request.queue;
         add_to_batch(std::move(partition));

@@ -2,6 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "base/text/text.hpp"
+#include "broker/pop/decryption.hpp"
 #include "broker/pop/first_deliveries.hpp"
 #include "broker/pop/poll.hpp"
 #include "model/names.hpp"
@@ -19,6 +20,8 @@ constexpr std::chrono::seconds kOverdueGrace{2};
 constexpr std::chrono::seconds kWarningInterval{1};
 /// How often a poll starts again because it found only messages that had reached maxDeliveries.
 constexpr int kMaxExhaustedRounds = 16;
+/// The same for messages that no key decrypts. A guess.
+constexpr int kMaxHeldBackRounds = 64;
 
 WaitScope wait_scope(const PopState& pop) {
     WaitScope scope{
@@ -53,19 +56,41 @@ Polled poll_scope(PopState& pop, bool again) {
                                                   : poll_labels(pop, again);
 }
 
-Polled poll_once(PopState& pop, bool again) {
+Polled poll_past_exhausted(PopState& pop, bool again) {
     QUEEN_AWAIT(auto outcome, poll_scope(pop, again));
     for (int round = 0; std::exchange(pop.removed_exhausted, false) && pop.partitions.empty() &&
                         outcome && round < kMaxExhaustedRounds;
          ++round) {
         QUEEN_AWAIT(outcome, poll_scope(pop, again));
     }
+    co_return outcome;
+}
+
+void release_memory(PopState& pop) {
+    pop.memory.reset();
+    pop.max_bytes = pop.context.options.max_bytes;
+}
+
+Polled poll_once(PopState& pop, bool again) {
+    QUEEN_AWAIT(auto outcome, poll_past_exhausted(pop, again));
+    for (int round = 1; decrypt_batches(pop); ++round) {
+        QUEEN_AWAIT(const auto settled, settle_batches(pop));
+        if (!settled || !pop.partitions.empty()) {
+            outcome = settled ? std::move(outcome) : fail(settled.error());
+            break;
+        }
+        if (round == kMaxHeldBackRounds) {
+            outcome = PollOutcome{.next_due = pop.context.clock.now()};
+            break;
+        }
+        release_memory(pop);
+        QUEEN_AWAIT(outcome, poll_past_exhausted(pop, again));
+    }
     if (!outcome) {
         warn_of_failure(pop, outcome.error());
     }
     if (pop.partitions.empty()) {
-        pop.memory.reset();
-        pop.max_bytes = pop.context.options.max_bytes;
+        release_memory(pop);
     } else if (!outcome || !outcome->took) { // what earlier claims took is delivered in any case
         co_return PollOutcome{.took = true, .more = true};
     }
@@ -95,6 +120,11 @@ Task<Result<Delivery>> collect(Delivery delivery, PopState& pop, std::stop_token
         co_return fail(end.error());
     }
     pop.abandoned = *end == LongPoll::End::abandoned;
+    if (const auto clear =
+            pop.partitions.empty() && !pop.info.paused ? check_held_back(pop) : Result<void>();
+        !clear) {
+        co_return fail(clear.error());
+    }
     if (!pop.conflation_known) {
         assume_conflation(pop);
     }

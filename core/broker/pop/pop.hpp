@@ -24,12 +24,13 @@ class Database;
 namespace queen::broker {
 
 class AckRegistry;
+struct AckItemResult;
+struct AckRequest;
 class Announcer;
 class ConsumerBatches;
 class Consumers;
 class HeldMessages;
 class Parking;
-class Segments;
 class Sources;
 struct Exhausted;
 struct PopContext;
@@ -41,7 +42,6 @@ public:
     struct Services {
         store::Database& database;
         ConsumerBatches& batches;
-        Segments& segments;
         const Sources& sources;
         Announcer& announcer;
         Parking& parking;
@@ -64,16 +64,18 @@ public:
         std::function<void(const std::string&)> warn{};
         ResponseBudget* responses = nullptr; ///< may lower `max_bytes`; null: no total limit
         AckRegistry* registry = nullptr;     ///< learns the delivered batches; may be null
-        const Cipher* cipher = nullptr;      ///< null: encrypted payloads stay envelopes
+        const Cipher* cipher = nullptr;      ///< null: the broker has no key
         /// Takes the messages that have reached maxDeliveries. Without it, their leases expire.
         std::function<Task<Result<void>>(const Exhausted&)> remove_exhausted{};
+        /// Postpones or completes messages; see decryption.hpp. Encrypted queues need it.
+        std::function<Task<std::vector<AckItemResult>>(const AckRequest&)> acknowledge{};
     };
     Pop(const Services& services, Options options);
     ~Pop();
 
     /// @param client_gone ends the wait, with an empty delivery
-    /// @errors timeout; overloaded if too many pops wait; those of the database, unless the pop
-    /// waits
+    /// @errors timeout; overloaded if too many pops wait; undecryptable if it finds only messages
+    /// that no key decrypts; those of the database, unless the pop waits
     /// @thread worker
     Task<Result<Delivery>> pop(PopRequest request, std::stop_token client_gone = {});
 

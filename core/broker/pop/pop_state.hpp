@@ -2,9 +2,10 @@
 #include "base/burst_workers.hpp"
 #include "base/response_budget.hpp"
 #include "broker/claims/consumer_batches.hpp"
-#include "broker/cluster/announce.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/pop/consumers.hpp"
 #include "broker/pop/fill_wait.hpp"
+#include "broker/pop/held_back.hpp"
 #include "broker/pop/held_messages.hpp"
 #include "broker/pop/keyed_queues.hpp"
 #include "broker/pop/long_poll.hpp"
@@ -42,6 +43,7 @@ struct PopContext : Pop::Services {
     SharedPartitions shared{database, announcer, workers, ticker, clock};
     Consumers consumers{clock};
     HeldMessages held_messages{};
+    HeldBack held_back{};
     QueueConfigs configs{};
     KeyedQueues keyed_queues{database, clock};
     Uuid7 ids{};

@@ -1,7 +1,7 @@
 #pragma once
 #include "broker/cache_pruner.hpp"
 #include "broker/claims/queue_traits.hpp"
-#include "broker/cluster/queue_holders.hpp"
+#include "broker/long_polling/queue_holders.hpp"
 
 #include <queen/plugin/candidates.hpp>
 

@@ -1,6 +1,6 @@
 #include "broker/pop/shared_partitions.hpp"
 
-#include "broker/cluster/announce.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "store/database.hpp"
 
 #include <algorithm>

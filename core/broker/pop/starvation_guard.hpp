@@ -7,7 +7,7 @@
 #include "base/task.hpp"
 #include "base/workers.hpp"
 #include "broker/claims/claim_result.hpp"
-#include "broker/cluster/parking.hpp"
+#include "broker/long_polling/parking.hpp"
 
 #include <atomic>
 #include <functional>

@@ -1,5 +1,6 @@
 #include "broker/produce/push.hpp"
 
+#include "broker/peers/switches.hpp"
 #include "broker/produce/delayed_push.hpp"
 #include "broker/push/pending_limits.hpp"
 #include "broker/spool/spool.hpp"
@@ -23,6 +24,10 @@ Task<Result<PushResults>> push(Engine& engine, PushRequest& request) {
         QUEEN_RETURN(push_with_delays(engine, request));
     }
     QUEEN_RETURN(engine.spool.push(request));
+}
+
+bool is_spooling(const Engine& engine) {
+    return engine.switches.push_maintenance() || engine.spool.status().replay_failing;
 }
 
 SpoolStatus spool_status(const Engine& engine) {

@@ -13,6 +13,8 @@ namespace queen::broker {
 /// Nothing is stored in either case. Every other failure is in the result of an item.
 Task<Result<PushResults>> push(Engine& engine, PushRequest& request);
 
+/// Whether pushes should avoid the database, because of maintenance or a known outage.
+bool is_spooling(const Engine& engine);
 SpoolStatus spool_status(const Engine& engine);
 
 } // namespace queen::broker

@@ -1,7 +1,7 @@
 #include "broker/push/group_commit.hpp"
 
 #include "base/await.hpp"
-#include "broker/cluster/announce.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/push/append.hpp"
 #include "broker/push/dedup_cache.hpp"
 #include "broker/push/lost_race.hpp"

@@ -1,7 +1,7 @@
 #include "broker/queues/operations.hpp"
 
-#include "broker/cluster/announce.hpp"
 #include "broker/groups/cursor_changes.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "store/database.hpp"
 
 namespace queen::broker {

@@ -1,8 +1,8 @@
 #include "broker/queues/queues.hpp"
 
 #include "base/json/json.hpp"
-#include "broker/cluster/announce.hpp"
 #include "broker/groups/cursor_changes.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/spool/spool.hpp"
 #include "model/names.hpp"

@@ -1,7 +1,7 @@
 #include "broker/tenants/tenants.hpp"
 
-#include "broker/cluster/announce.hpp"
 #include "broker/groups/cursor_changes.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/queues/queues.hpp"
 #include "broker/spool/spool.hpp"
 #include "broker/timers/timers.hpp"

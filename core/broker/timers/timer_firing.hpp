@@ -1,8 +1,8 @@
 #pragma once
 #include "base/task.hpp"
 #include "base/workers.hpp"
-#include "broker/cluster/announce.hpp"
 #include "broker/engine.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/timers/firing_metrics.hpp"
 #include "broker/timers/timer_packing.hpp"
 #include "metrics/activity.hpp"

@@ -2,8 +2,8 @@
 #include "base/permits.hpp"
 #include "base/task.hpp"
 #include "base/workers.hpp"
-#include "broker/cluster/announce.hpp"
 #include "broker/engine.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/transactions/transaction_request.hpp"
 #include "metrics/activity.hpp"
 

@@ -64,7 +64,7 @@ struct CycleRow {
 
 /// The function for keys is skipped for NULL.
 constexpr const char* kTransactionText =
-    "select t.*, queen.kv_apply_v1($1, $9) "
+    "select t.*, queen.kv_apply_v2($1, $9) "
     "from queen.log_transaction_v3($1, $2, $5, $6, $3, $4, $7, $8) t" QUEEN_REPLICATED;
 /// The metrics count the attempts that supply dead letters under a name of their own.
 const Query<TransactionRow(Messages, std::vector<AckArgument>, std::span<const std::string> leases,

@@ -1,7 +1,7 @@
 #include "broker/workers/reports.hpp"
 
 #include "base/await.hpp"
-#include "broker/cluster/announce.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/pop/consumers.hpp"
 #include "store/batcher.hpp"
 #include "store/database.hpp"

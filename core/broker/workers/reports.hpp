@@ -1,4 +1,4 @@
-// What workers report about themselves. See sql/functions/system/workers.sql.
+// What workers report about themselves. See sql/functions/workers/workers.sql.
 #pragma once
 #include "base/task.hpp"
 #include "broker/engine.hpp"

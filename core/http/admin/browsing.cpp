@@ -29,14 +29,17 @@ Reply stored_reply(const broker::Replay& replay) {
 
 } // namespace
 
-Result<broker::Recipients> read_recipients(BodyValue to_group) {
+Result<std::optional<broker::Recipients>> read_recipients(BodyValue to_group) {
+    if (!to_group.given()) {
+        return std::nullopt;
+    }
     if (to_group.is(json::Kind::string)) {
         std::string name = to_group.text();
         return check_name("toGroup", name).map([&] {
-            return broker::Recipients{.named = std::move(name)};
+            return std::optional(broker::Recipients{.named = std::move(name)});
         });
     }
-    if (to_group.given() && !to_group.is(json::Kind::boolean)) {
+    if (!to_group.is(json::Kind::boolean)) {
         return fail(Errc::invalid_argument, "toGroup must be a boolean, or the name of a group");
     }
     return broker::Recipients{.failed_group = to_group.boolean() == true};

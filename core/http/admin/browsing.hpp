@@ -22,8 +22,8 @@ read_page_request(const PageQuery& page, std::optional<Key> (*read_cursor)(std::
     return broker::PageRequest<Key>{page.limit, page.offset, after};
 }
 
-/// The member `toGroup` of a replay: a boolean, or the name of a group.
-Result<broker::Recipients> read_recipients(BodyValue to_group);
+/// The member `toGroup` of a replay: a boolean, or the name of a group. It may be absent.
+Result<std::optional<broker::Recipients>> read_recipients(BodyValue to_group);
 
 /// Warns that replayed messages wait for a group without a consumer.
 void warn_of_unserved_group(RequestCheck& check, std::string_view group);

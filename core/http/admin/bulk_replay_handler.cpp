@@ -59,7 +59,7 @@ Result<DeadLetterPage> read_letter_page(std::string_view body, broker::Recipient
             return fail(Errc::invalid_argument, "toGroup must not be null, and is for a replay");
         }
         return read_recipients(value).map(
-            [&](broker::Recipients read) { *recipients = std::move(read); });
+            [&](std::optional<broker::Recipients> read) { *recipients = std::move(read).value(); });
     };
     auto selection = read_command(body, Selected::dead_letters,
                                   {"queue", "ids", "toGroup", "limit", "after"}, read_other);

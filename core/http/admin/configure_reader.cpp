@@ -165,9 +165,15 @@ Checked write_labels(json::Writer& writer, BodyValue root, BodyValue options, bo
     return {};
 }
 
-Checked write_options(json::Writer& writer, BodyValue options, bool merge, bool has_key) {
+/// @param may_decrypt whether the request may switch encryption off
+Checked write_options(json::Writer& writer, BodyValue options, bool merge, bool may_decrypt,
+                      bool has_key) {
     for (const QueueOption& option : queue_options()) {
         const BodyValue value = options[option.name];
+        if (option.needs_key && !may_decrypt &&
+            (value.is(Kind::null) || value.boolean() == false)) {
+            continue;
+        }
         if (value.is(Kind::null) && (merge || option.kept_by_replace)) {
             writer.key(option.name).null();
         } else if (value.given()) {
@@ -191,7 +197,7 @@ Checked write_declared(std::string& out, BodyValue options, std::string_view nam
     writer.begin_object();
     return check_names({}, options)
         .and_then([&] { return write_labels(writer, {}, options, true); })
-        .and_then([&] { return write_options(writer, options, true, has_key); })
+        .and_then([&] { return write_options(writer, options, true, true, has_key); })
         .map([&] { writer.end_object(); });
 }
 
@@ -268,8 +274,11 @@ read_configuration(std::string_view tenant, std::string_view body, bool merges, 
     const BodyValue options = nested.given() ? nested : *root;
     json::Writer writer(read.options_json);
     writer.begin_object().key("mode").string(mode);
-    return write_labels(writer, *root, options, mode == "merge")
-        .and_then([&] { return write_options(writer, options, mode == "merge", has_key); })
+    const bool merge = mode == "merge";
+    // Queen MQ's clients name no mode, and send encryptionEnabled: false with every create().
+    const bool may_decrypt = merge && fields["mode"].given();
+    return write_labels(writer, *root, options, merge)
+        .and_then([&] { return write_options(writer, options, merge, may_decrypt, has_key); })
         .map([&] {
             writer.end_object();
             return std::move(read);
@@ -291,12 +300,7 @@ std::optional<std::chrono::milliseconds> read_period(BodyObject& fields, std::st
 }
 
 Declarer read_declarer(BodyObject& fields) {
-    Declarer worker;
-    worker.stopped = fields.boolean("stopped", false);
-    if (worker.stopped || fields["worker"].given()) {
-        worker.id = fields.uuid("worker");
-    }
-    return worker;
+    return {fields.uuid("worker"), fields.boolean("stopped", false)};
 }
 
 Result<broker::WorkerDeclaration> read_worker_declaration(std::string_view tenant,

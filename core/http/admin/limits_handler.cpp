@@ -1,7 +1,7 @@
 // A queue's limits, and an operator's overrides, weights and holds.
 #include "broker/candidates/sources.hpp"
+#include "broker/limits/limits.hpp"
 #include "broker/pop/pop.hpp"
-#include "broker/queues/limits.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/parsing/request_names.hpp"

@@ -118,14 +118,16 @@ Response post_dead_letter(Call& call) {
     co_return json_reply(std::move(body));
 }
 
-/// Released clients may send a body that is not a JSON object, which has never mattered.
-Result<broker::Recipients> read_to_group(std::string_view text) {
+/// Queen MQ's clients may send a body that is not a JSON object, which has never mattered.
+Result<std::optional<broker::Recipients>> read_to_group(std::string_view text) {
     const auto root = BodyValue::parse_object(text);
-    if (!root) {
-        return text.find("toGroup") == std::string_view::npos ? Result<broker::Recipients>()
-                                                              : fail(root.error());
+    if (root) {
+        return read_recipients((*root)["toGroup"]);
     }
-    return read_recipients((*root)["toGroup"]);
+    if (text.find("toGroup") != std::string_view::npos) {
+        return fail(root.error());
+    }
+    return std::nullopt;
 }
 
 Response post_retry(Call& call) {

@@ -105,8 +105,7 @@ Response post_declare_timers(Call& call) {
 }
 
 /// The text has the total, the length of the queue's name, and then that name and the key.
-/// Released brokers ignore `after`, so any other text is not an error.
-std::optional<broker::ScheduleCursor> read_schedule_cursor(const std::string& text) {
+Result<broker::ScheduleCursor> read_schedule_cursor(const std::string& text) {
     static const Poco::RegularExpression kCursor("^([0-9]{1,15}):([0-9]{1,3}):(.+)$");
     if (std::vector<std::string> parts; kCursor.split(text, parts) == 4) {
         const std::size_t length = std::min(std::stoul(parts[2]), parts[3].size());
@@ -116,16 +115,17 @@ std::optional<broker::ScheduleCursor> read_schedule_cursor(const std::string& te
             return cursor;
         }
     }
-    return std::nullopt;
+    return fail(Errc::invalid_argument, "after must be the value of next in the previous page");
 }
 
 Response get_schedules(Call& call) {
     QUEEN_TRY(const PageQuery page, read_page(call.query(), 100));
     QUEEN_TRY(const auto queue, read_filter(call.query(), "queue"));
     QUEEN_TRY(const auto text, read_filter(call.query(), "search"));
-    if (const auto after = read_schedule_cursor(page.after.value_or(""))) {
+    if (page.after) {
+        QUEEN_TRY(const auto after, read_schedule_cursor(*page.after));
         QUEEN_AWAIT(auto rest, broker::list_schedules(call.engine(), call.tenant(), queue, text,
-                                                      page.limit, *after));
+                                                      page.limit, after));
         co_return report_reply(std::move(rest));
     }
     QUEEN_AWAIT(auto list, broker::list_schedules(call.engine(), call.tenant(), queue, text,

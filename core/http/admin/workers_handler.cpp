@@ -31,16 +31,12 @@ void copy_counts(BodyObject& from, json::Writer& out, BodyObject::Names names) {
     }
 }
 
-/// Released brokers accept any `groups` and `labels`, so values of another type are left out.
 Result<void> copy_group(BodyValue value, json::Writer& out) {
-    if (!value.is(json::Kind::object)) {
-        return {};
-    }
     BodyObject group(value, {"name", "waitsFor", "waitMs"});
     copy_labels(group, out.begin_object(), {"name", "waitsFor"});
     copy_counts(group, out, {"waitMs"});
     out.end_object();
-    return {};
+    return group.finish();
 }
 
 Result<void> copy_queue(BodyValue value, json::Writer& out, std::vector<std::string>& names) {
@@ -56,10 +52,7 @@ Result<void> copy_queue(BodyValue value, json::Writer& out, std::vector<std::str
     out.end_array().key("moreTasks").boolean(queue.boolean("moreTasks", false));
     copy_counts(queue, out, {"slots", "running", "failedInARow"});
     out.key("groups").begin_array();
-    if (queue["groups"].is(json::Kind::array)) {
-        queue.each("groups", kMaxReportBytes,
-                   [&](BodyValue group) { return copy_group(group, out); });
-    }
+    queue.each("groups", kMaxReportBytes, [&](BodyValue group) { return copy_group(group, out); });
     out.end_array().end_object();
     return queue.finish();
 }
@@ -88,7 +81,7 @@ Result<broker::WorkerReport> read_worker_report(std::string_view body) {
     report.stopped = root.boolean("stopped", false);
     json::Writer out(report.json);
     copy_labels(root, out.begin_object(), {"id", "app", "host", "library", "startedAt"});
-    if (root["labels"].is(json::Kind::string)) {
+    if (root["labels"].given()) {
         copy_labels(root, out, {"labels"});
     }
     copy_counts(root, out, {"pid", "slots", "running"});

@@ -1,4 +1,4 @@
-#include "broker/stats/event_reporter.hpp"
+#include "broker/statistics/event_reporter.hpp"
 #include "http/fetch/fetch_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"

@@ -1,6 +1,6 @@
 #include "base/text/text.hpp"
-#include "broker/cluster/switches.hpp"
 #include "broker/kv/kv.hpp"
+#include "broker/peers/switches.hpp"
 #include "http/kv/kv_reader.hpp"
 #include "http/kv/kv_writer.hpp"
 #include "http/kv/lock_reader.hpp"

@@ -68,6 +68,9 @@ std::string read_lease_id(std::string_view text) {
 
 void read_ack_status(BodyObject& ack, broker::AckItem& item) {
     if (!ack["status"].given()) {
+        if (const BodyValue error = ack["error"]; error.given() && error.bytes() != R"("")") {
+            ack.reject("error needs a status, such as failed; the default completes the message");
+        }
         return;
     }
     std::string word = ack["status"].text();

@@ -109,6 +109,7 @@ Response acknowledge(Call& call) {
     BodyValue next;
     QUEEN_TRY(auto request,
               bad_body(read(call.tenant(), call.request().body, &call.check(), &next)));
+    QUEEN_CHECK(call.check().result());
     QUEEN_CHECK(check_acks(call, request.items));
     for (broker::AckItem& item : request.items) {
         item.encrypt_result(call.engine().encryption.cipher());
@@ -125,13 +126,13 @@ Response acknowledge(Call& call) {
     co_return reply;
 }
 
-// A body that is missing or not JSON means the default. An unusable `seconds` is rejected, because
-// a client loses its batch if the lease is shorter than it believes.
-Result<std::chrono::seconds> read_seconds(std::string_view text, RequestCheck& check) {
+// A missing body means the default. An unusable one is rejected, because a client loses its batch
+// if the lease is shorter than it believes.
+Result<std::chrono::seconds> read_seconds(std::string_view text) {
     constexpr std::chrono::seconds kDefault{60};
     const auto body = BodyValue::parse(text);
     if (!body && !text.empty()) {
-        check.warn("the request body is ignored because it is not valid JSON");
+        return fail(Errc::invalid_argument, "the request body is not valid JSON");
     }
     const BodyValue value = body.value_or(BodyValue())["seconds"];
     if (!value.given()) {
@@ -146,7 +147,7 @@ Result<std::chrono::seconds> read_seconds(std::string_view text, RequestCheck& c
 }
 
 Response post_extend(Call& call) {
-    QUEEN_TRY(const auto seconds, read_seconds(call.request().body, call.check()));
+    QUEEN_TRY(const auto seconds, read_seconds(call.request().body));
     broker::Renewal renewal; // an id that is not a UUID is unknown, like an expired one
     if (const auto lease = parse_uuid(call.parameter("leaseId"))) {
         QUEEN_CHECK(check_lease(call, *lease));

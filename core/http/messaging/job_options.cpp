@@ -68,15 +68,15 @@ void JobOptionReader::ignore(std::string_view name, std::string_view reason) con
     }
 }
 
-bool JobOptionReader::flag(std::string_view name) const {
+Result<bool> JobOptionReader::flag(std::string_view name) const {
     const std::string_view json = (*this)[name];
     if (!json.empty() && json != "true" && json != "false") {
-        ignore(name, "a boolean");
+        return fail(Errc::invalid_argument, std::string(name) + " must be a boolean");
     }
     return json == "true";
 }
 
-JobFields JobOptionReader::fields() const {
+Result<JobFields> JobOptionReader::fields() const {
     static Uuid7 ids;
     JobFields job;
     if (const auto json = (*this)["priority"]; !json.empty()) {
@@ -89,11 +89,15 @@ JobFields JobOptionReader::fields() const {
     if (const auto json = (*this)["jobId"]; !json.empty()) {
         job.id = option_text(json);
         if (!check_name("jobId", job.id)) {
-            ignore("jobId", "a string of 1 to 255 bytes without control characters");
-            job.id.clear();
+            return fail(Errc::invalid_argument,
+                        "jobId must be a string of 1 to 255 bytes without control characters");
         }
     }
-    if (flag("track") && job.id.empty()) {
+    const auto track = flag("track");
+    if (!track) {
+        return fail(track.error());
+    }
+    if (*track && job.id.empty()) {
         job.id = to_string(ids.next());
     }
     if (const auto json = (*this)["taskName"]; !json.empty()) {
@@ -150,8 +154,13 @@ Result<void> JobOptionReader::read(broker::PushItem& item, bool tolerates_past) 
     if (given_.empty()) {
         return {};
     }
-    item.job = fields();
-    item.deduplicate = flag("deduplicate");
+    auto job = fields();
+    const auto deduplicate = flag("deduplicate");
+    if (!job || !deduplicate) {
+        return fail(job ? deduplicate.error() : job.error());
+    }
+    item.job = std::move(*job);
+    item.deduplicate = *deduplicate;
     return read_time(item, tolerates_past).and_then([&] { return read_debounce(item.debounce); });
 }
 

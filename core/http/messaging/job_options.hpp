@@ -29,7 +29,8 @@ public:
     /// The JSON value of an option; "" if it is absent or null.
     std::string_view operator[](std::string_view name) const noexcept;
     /// The options that are stored with the message. With `track`, the id is generated.
-    JobFields fields() const;
+    /// @errors invalid_argument
+    Result<JobFields> fields() const;
     /// Sets all options of a pushed message.
     /// @param tolerates_past a negative delay counts as none, with a warning
     /// @errors invalid_argument
@@ -37,7 +38,7 @@ public:
 
 private:
     void ignore(std::string_view name, std::string_view reason) const;
-    bool flag(std::string_view name) const;
+    Result<bool> flag(std::string_view name) const;
     Result<void> read_time(broker::PushItem& item, bool tolerates_past) const;
     Result<void> read_debounce(Debounce& debounce) const;
 

@@ -10,7 +10,7 @@
 namespace queen::http {
 namespace {
 
-/// Bounds the lookups of a request that names many queues.
+/// Bounds the lookups that a request with many queues makes only for a warning.
 constexpr std::size_t kMaxCheckedQueues = 16;
 
 } // namespace
@@ -77,37 +77,63 @@ Result<void> check_delays(std::span<const broker::PushItem> items,
 JobQueues::JobQueues(std::span<const broker::PushItem> items,
                      std::span<const broker::TimerOp> timers) {
     for (const broker::PushItem& item : items) {
-        add(item.queue, item.job);
+        const std::string& id = item.job.id;
+        add(item.queue, item.job, id != item.transaction_id && id != item.debounce.key);
     }
     for (const broker::TimerOp& timer : timers) {
-        add(timer.queue, timer.job);
+        add(timer.queue, timer.job, timer.job.id != timer.transaction_id && !timer.recurs());
     }
 }
 
-void JobQueues::add(std::string_view queue, const JobFields& job) {
-    if (job.any() && (queues_.size() < kMaxCheckedQueues || queues_.contains(queue))) {
+void JobQueues::add(std::string_view queue, const JobFields& job, bool relies_on_id) {
+    if (!job.id.empty() || job.priority > 0) {
         Used& used = queues_[queue];
         used.priority = used.priority || job.priority > 0;
         used.id = used.id || !job.id.empty();
+        used.relies_on_id = used.relies_on_id || (relies_on_id && !job.id.empty());
     }
+}
+
+Task<Result<void>> JobQueues::require_tracking(Call& call) const {
+    const broker::Engine& engine = call.engine();
+    for (const auto& [queue, used] : queues_) {
+        if (!used.id) {
+            continue;
+        }
+        QUEEN_TRY(const auto mode,
+                  engine.queue_modes.find(engine.database, call.tenant(), queue,
+                                          broker::QueueMode::individual, engine.clock.now()));
+        if (mode != broker::QueueMode::cumulative) {
+            continue;
+        }
+        if (used.relies_on_id) {
+            co_return fail(Errc::invalid_argument,
+                           "queue " + std::string(queue) +
+                               " has cumulative acks, so it cannot track a job; give it ackMode "
+                               "individual or ordering none, or omit jobId and track");
+        }
+        call.check().warn("jobId is ignored because the queue has neither ackMode individual nor "
+                          "ordering none");
+    }
+    co_return {};
 }
 
 Task<> JobQueues::warn(Call& call) const {
     using broker::QueueMode;
     const broker::Engine& engine = call.engine();
+    std::size_t checked = 0;
     for (const auto& [queue, used] : queues_) {
-        const QueueMode needed = used.priority ? QueueMode::unordered : QueueMode::individual;
-        QUEEN_AWAIT(const auto mode, engine.queue_modes.find(engine.database, call.tenant(), queue,
-                                                             needed, engine.clock.now()));
+        if (!used.priority || ++checked > kMaxCheckedQueues) {
+            continue;
+        }
+        QUEEN_AWAIT(const auto mode,
+                    engine.queue_modes.find(engine.database, call.tenant(), queue,
+                                            QueueMode::unordered, engine.clock.now()));
         if (!mode) {
             co_return;
         }
-        if (used.priority && *mode != QueueMode::unordered) {
+        if (*mode != QueueMode::unordered) {
             call.check().warn("priority is ignored because the queue does not have ordering none");
-        }
-        if (used.id && *mode == QueueMode::cumulative) {
-            call.check().warn("jobId is ignored because the queue has neither ackMode individual "
-                              "nor ordering none");
         }
     }
 }

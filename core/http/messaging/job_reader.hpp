@@ -35,15 +35,23 @@ public:
                        std::span<const broker::TimerOp> timers = {});
 
     bool empty() const noexcept { return queues_.empty(); }
-    /// Adds a warning if one of the queues ignores a field. Call it after the request has
+    /// Makes sure that the queues of job ids track them, and creates those that are missing. Call
+    /// it before anything is stored.
+    ///
+    /// A cumulative queue causes only a warning if no repetition depends on the id: it equals the
+    /// transaction id or the debounce key, or belongs to a schedule. The libraries send such ids
+    /// for every tracked task.
+    /// @errors invalid_argument, and those of the database
+    Task<Result<void>> require_tracking(Call& call) const;
+    /// Adds a warning if one of the queues ignores a priority. Call it after the request has
     /// succeeded.
     Task<> warn(Call& call) const;
 
 private:
     struct Used {
-        bool priority = false, id = false;
+        bool priority = false, id = false, relies_on_id = false;
     };
-    void add(std::string_view queue, const JobFields& job);
+    void add(std::string_view queue, const JobFields& job, bool relies_on_id);
 
     std::map<std::string_view, Used> queues_;
 };

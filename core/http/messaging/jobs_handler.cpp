@@ -1,6 +1,6 @@
 // Single tracked jobs.
 #include "broker/jobs/jobs.hpp"
-#include "broker/jobs/repair.hpp"
+#include "broker/workflows/repair.hpp"
 #include "http/messaging/job_options.hpp"
 #include "http/messaging/job_reader.hpp"
 #include "http/parsing/page_reader.hpp"

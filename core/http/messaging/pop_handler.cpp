@@ -42,6 +42,10 @@ Response pop(Call& call) {
     if (const auto reason = contradiction_in(request)) {
         co_return rejection_reply(*reason);
     }
+    if (shape != PopShape::pinned && call.query().text("partition").value_or(std::nullopt)) {
+        co_return rejection_reply(
+            "name the partition in the path: /pop/queue/QUEUE/partition/NAME");
+    }
     if (request.group == kQueueModeGroup) {
         warn_of_subscription(call);
     }

@@ -42,7 +42,8 @@ Result<void> read_numbers(const Query& query, const settings::Settings& settings
     const auto partitions = clamped(query, "partitions", 1, kMaxPartitions);
     const auto lease = clamped(query, "leaseSeconds", 0, kMaxLeaseSeconds);
     const auto timeout = clamped(query, "timeout", 0, std::numeric_limits<std::int32_t>::max());
-    for (const auto* number : {&batch, &partitions, &lease, &timeout}) {
+    const auto gather = clamped(query, "gather", 0, kMaxGatherMs);
+    for (const auto* number : {&batch, &partitions, &lease, &timeout, &gather}) {
         if (!*number) {
             return fail(number->error());
         }
@@ -60,9 +61,7 @@ Result<void> read_numbers(const Query& query, const settings::Settings& settings
     request.lease_seconds = lease->value_or(0);
     request.timeout = *timeout ? milliseconds{**timeout} : settings.pop.default_timeout;
     request.timeout = std::min(request.timeout, settings.limits.max_wait);
-    // Released brokers ignore this parameter, so no value of it is an error.
-    const auto gather = clamped(query, "gather", 0, kMaxGatherMs);
-    request.gather = milliseconds{gather ? gather->value_or(0) : 0};
+    request.gather = milliseconds{gather->value_or(0)};
     return {};
 }
 

@@ -54,9 +54,6 @@ public:
         if (message.interrupted) {
             out_.append(R"(,"interrupted":true)");
         }
-        if (message.undecryptable) {
-            out_.append(R"(,"undecryptable":true)");
-        }
         if (message.priority > 0) {
             json::Writer(out_ += R"(,"priority":)").integer(message.priority);
         }

@@ -71,7 +71,7 @@ Reply response_for(const broker::PushResults& results) {
             break;
         case broker::PushStatus::error:
             if (const int status = rule_for(result.cause).status;
-                status >= 500 && status > reply.status) {
+                (status >= 500 || result.cause == Errc::conflict) && status > reply.status) {
                 reply = error_reply({result.cause, result.error, {}});
             }
             break;
@@ -89,16 +89,25 @@ Reply queue_full(const Error& error) {
 Response post_push(Call& call) {
     auto body = std::make_shared<const std::string>(std::move(call.request().body));
     QUEEN_TRY(auto request, bad_body(read_push(call.tenant(), std::move(body), &call.check())));
+    QUEEN_CHECK(call.check().result());
     QUEEN_CHECK(bad_body(check_delays(request.items, call.services().settings.timers)));
     QUEEN_CHECK(check_queues(call, request.items, &broker::PushItem::queue));
+    const JobQueues jobs(request.items);
+    if (!jobs.empty() && !broker::is_spooling(call.engine())) {
+        QUEEN_AWAIT(const auto tracked, jobs.require_tracking(call));
+        const bool may_spool = !tracked && call.services().settings.spool.on_outage &&
+                               rule_for(tracked.error().code).status >= 500;
+        if (!tracked && !may_spool) {
+            co_return fail(tracked.error());
+        }
+    }
     request.producer_sub = call.subject();
     QUEEN_AWAIT(auto pushed, broker::push(call.engine(), request));
     if (!pushed && pushed.error().code == Errc::overloaded) {
         co_return queue_full(pushed.error());
     }
     QUEEN_TRY(const auto results, std::move(pushed));
-    if (const JobQueues jobs(request.items);
-        !jobs.empty() && results.front().status == broker::PushStatus::queued) {
+    if (!jobs.empty() && results.front().status == broker::PushStatus::queued) {
         QUEEN_RUN(jobs.warn(call));
     }
     Reply reply = response_for(results);

@@ -365,7 +365,7 @@ read_timer_ops(std::string_view tenant, BodyValue array, const settings::TimerSe
         reject_server_owned(element.value, fields);
         read_identity(fields, op);
         if (op.kind != TimerOp::Kind::cancel) {
-            op.job = options.fields();
+            op.job = fields.check(options.fields());
             op.tracks_each = options["track"] == "true" && options["jobId"].empty();
             read_message(tenant, fields, limits, op);
         }

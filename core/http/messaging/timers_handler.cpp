@@ -86,11 +86,12 @@ Response change_timers(Call& call) {
     if (!timers.accepts(*ops)) {
         co_return reject_as_disabled(call, *ops);
     }
+    const JobQueues jobs({}, *ops);
+    QUEEN_CHECK(jobs.require_tracking(call));
     QUEEN_AWAIT(const auto verdicts, timers.apply(call.tenant(), call.subject(), *ops));
     if (!verdicts) {
         co_return count_and_reject(call, timer_refusal(verdicts.error()));
     }
-    const JobQueues jobs({}, *ops);
     QUEEN_RUN(jobs.warn(call));
     constexpr std::size_t kBytesPerResult = 256; // a guess
     Reply reply;

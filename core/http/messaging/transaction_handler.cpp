@@ -200,6 +200,15 @@ Response post_transaction(Call& call) {
             ? invalid(403, "forbidden", allowed.error().message)
             : error_reply(allowed.error());
     }
+    const JobQueues jobs(body->request.pushes, body->request.timers);
+    if (!jobs.empty()) {
+        QUEEN_AWAIT(const auto tracked, jobs.require_tracking(call));
+        if (!tracked) {
+            co_return tracked.error().code == Errc::invalid_argument
+                ? invalid(TransactionRefusal{tracked.error()})
+                : error_reply(tracked.error());
+        }
+    }
     body->request.producer_sub = call.subject();
     for (auto& ack : body->request.acks) {
         ack.item.encrypt_result(call.engine().encryption.cipher());
@@ -208,8 +217,7 @@ Response post_transaction(Call& call) {
                       ? broker::commit_with_delays(call.engine(), body->request)
                       : call.engine().transactions.run(body->request);
     QUEEN_AWAIT(const auto result, std::move(commit));
-    if (const JobQueues jobs(body->request.pushes, body->request.timers);
-        !jobs.empty() && result.verdict == Verdict::committed) {
+    if (!jobs.empty() && result.verdict == Verdict::committed) {
         QUEEN_RUN(jobs.warn(call));
     }
     if (result.verdict == Verdict::timers_not_staged) {

@@ -2,6 +2,7 @@
 
 #include "base/text/text.hpp"
 #include "http/parsing/body_events.hpp"
+#include "model/names.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
@@ -32,15 +33,59 @@ private:
     const RequestCheck& check_;
 };
 
+const Shape::Field* field_named(const Shape& shape, std::string_view name) {
+    const auto field = std::ranges::find(shape.fields, name, &Shape::Field::name);
+    return field == shape.fields.end() ? nullptr : &*field;
+}
+
+/// The field that an unknown name probably stands for; null if there is none.
+const Shape::Field* field_meant(const Shape& shape, std::string_view name) {
+    std::vector<std::string_view> names;
+    for (const Shape::Field& field : shape.fields) {
+        if (std::ranges::count(field.confused, name) > 0) {
+            return &field;
+        }
+        names.push_back(field.name);
+    }
+    return field_named(shape, settings::nearest(name, names));
+}
+
+/// The array in `shape` whose elements have a guarded field of this name; null if there is none.
+const Shape::Field* array_guarding(const Shape& shape, std::string_view name) {
+    for (const Shape::Field& array : shape.fields) {
+        if (array.shape && array.shape->element) {
+            const Shape::Field* field = field_named(*array.shape->element, name);
+            if (field != nullptr && field->guard) {
+                return &array;
+            }
+        }
+    }
+    return nullptr;
+}
+
+std::string suggestion_of(const Shape::Field* field) {
+    return field == nullptr ? std::string() : "; did you mean " + field->name + "?";
+}
+
 } // namespace
 
 void RequestCheck::check_query(const Query& query) {
-    for (const auto& parameter : query.parameters()) {
-        const std::string& name = parameter.first;
-        if (std::ranges::find(schema_.parameters, name) == schema_.parameters.end() &&
-            warnings_.size() < kMaxWarnings) {
-            ignore("unknown query parameter " + escaped(name),
-                   settings::nearest(name.substr(0, kMaxNameBytes), schema_.parameters), false);
+    const auto& given = query.parameters();
+    const auto is_given = [&given](std::string_view name) {
+        return std::ranges::any_of(given, [name](const auto& one) { return one.first == name; });
+    };
+    std::size_t unknown = 0;
+    for (const auto& parameter : given) {
+        const std::string_view name = parameter.first;
+        if (field_named(schema_.query, name) != nullptr || ++unknown > kMaxFields) {
+            continue;
+        }
+        const Shape::Field* meant = field_meant(schema_.query, name.substr(0, kMaxNameBytes));
+        const std::string problem = "unknown query parameter " + escaped(name);
+        if (meant != nullptr && meant->guard && !is_given(meant->name)) {
+            reject(problem + suggestion_of(meant));
+        } else {
+            ignore(problem, suggestion_of(meant));
         }
     }
 }
@@ -62,7 +107,7 @@ Result<void> RequestCheck::check_body(std::string_view body) {
     // The fields of an object have been reported, and clients send null or [] for "no body".
     const bool reported = valid && (body[start] == '{' || body[start] == 'n');
     if (!schema_.has_body && !reported && body != "[]") {
-        ignore("unexpected request body", {}, false);
+        ignore("unexpected request body", {});
     }
     return valid;
 }
@@ -90,16 +135,19 @@ void RequestCheck::value(std::string_view bytes, std::string_view text) {
     }
     Container& object = open_.back();
     if (unknown_) {
-        if (bytes != "null") {
+        if (bytes != "null" && text != kQueueModeGroup) { // both say that there is no value
             unknown_field(*object.shape);
         }
         unknown_.reset();
     } else if (object.field != nullptr) {
         const Shape::Field& field = *object.field;
+        if (field.guard && bytes != "null") {
+            object.guarded.set(object.position_of(field));
+        }
         if (const std::string_view name = field.name; name == "op" || name == "type") {
             object.op = text.substr(0, kMaxNameBytes);
         } else if (!field.ops.empty() && bytes != "null" && bytes != "false") {
-            object.given.set(static_cast<std::size_t>(&field - object.shape->fields.data()));
+            object.given.set(object.position_of(field));
         }
     }
 }
@@ -114,43 +162,77 @@ void RequestCheck::leave() {
     if (open_.back().given.any()) {
         check_combinations(open_.back());
     }
+    if (open_.back().suspected.any()) {
+        check_guards(open_.back());
+    }
     open_.pop_back();
     const bool in_array = !open_.empty() && open_.back().array && open_.back().shape != nullptr;
     next_ = in_array ? open_.back().shape->element.get() : nullptr;
 }
 
 void RequestCheck::unknown_field(const Shape& shape) {
-    const auto same = [&](const auto& seen) {
-        return seen.first == &shape && seen.second == *unknown_;
-    };
-    // The limit bounds the work for a body full of unknown names.
-    if (reported_.size() >= kMaxFields || std::ranges::any_of(reported_, same)) {
-        return;
-    }
-    reported_.emplace_back(&shape, *unknown_);
-    std::vector<std::string_view> names;
-    for (const Shape::Field& field : shape.fields) {
-        if (std::ranges::count(field.confused, *unknown_) > 0) {
-            ignore("unknown field " + path_of(*unknown_), field.name, false);
+    auto found = std::ranges::find_if(reported_, [&](const Unknown& seen) {
+        return seen.shape == &shape && seen.name == *unknown_;
+    });
+    if (found == reported_.end()) {
+        if (reported_.size() >= kMaxFields) { // bounds the work for a body full of unknown names
             return;
         }
-        names.push_back(field.name);
+        found = reported_.insert(found, report_unknown(shape));
     }
-    const std::string meant = settings::nearest(*unknown_, names);
-    const auto field = std::ranges::find(shape.fields, meant, &Shape::Field::name);
-    ignore("unknown field " + path_of(escaped(*unknown_)), meant,
-           field != shape.fields.end() && field->guard);
+    for (Container& object : open_) {
+        if (found->guard != nullptr && object.shape == found->owner) {
+            object.suspected.set(object.position_of(*found->guard));
+        }
+    }
+}
+
+/// Also finds the guarded field that it stands for, in its own object or in an enclosing one.
+RequestCheck::Unknown RequestCheck::report_unknown(const Shape& shape) {
+    Unknown unknown{.shape = &shape, .name = *unknown_};
+    const std::string problem = "unknown field " + path_of(escaped(unknown.name));
+    if (const Shape::Field* array = array_guarding(shape, unknown.name)) {
+        reject(problem + "; put it into each element of " + array->name);
+        return unknown;
+    }
+    const Shape::Field* meant = field_meant(shape, unknown.name);
+    ignore(problem, suggestion_of(meant));
+    if (meant != nullptr && meant->guard) {
+        unknown.owner = &shape;
+        unknown.guard = meant;
+        unknown.problem = problem + suggestion_of(meant);
+    }
+    for (std::size_t i = 0; i + 1 < open_.size(); ++i) {
+        const Container& outer = open_[i];
+        const Shape::Field* field =
+            outer.field == nullptr ? nullptr : field_named(*outer.shape, unknown.name);
+        if (field != nullptr && field->guard) {
+            unknown.owner = outer.shape;
+            unknown.guard = field;
+            unknown.problem = problem + "; put it beside " + outer.field->name;
+        }
+    }
+    return unknown;
+}
+
+/// An unknown field is harmless if the object also has the field that it resembles.
+void RequestCheck::check_guards(const Container& object) {
+    const auto missing = object.suspected & ~object.guarded;
+    for (const Unknown& unknown : reported_) {
+        if (unknown.owner == object.shape && missing[object.position_of(*unknown.guard)]) {
+            reject(unknown.problem);
+        }
+    }
 }
 
 /// Reports known fields that this object's operation does not read.
 void RequestCheck::check_combinations(const Container& object) {
     const auto& fields = object.shape->fields;
     const auto given = [&](std::string_view name) {
-        const auto field = std::ranges::find(fields, name, &Shape::Field::name);
-        return field != fields.end() &&
-               object.given[static_cast<std::size_t>(field - fields.begin())];
+        const Shape::Field* field = field_named(*object.shape, name);
+        return field != nullptr && object.given[object.position_of(*field)];
     };
-    for (std::size_t i = 0; i < fields.size() && warnings_.size() < kMaxWarnings; ++i) {
+    for (std::size_t i = 0; i < fields.size(); ++i) {
         const Shape::Field& field = fields[i];
         if (!object.given[i] || object.op.empty()) {
             continue;
@@ -158,19 +240,36 @@ void RequestCheck::check_combinations(const Container& object) {
         if (std::ranges::find(field.ops, object.op) == field.ops.end()) {
             warn("field " + path_of(field.name) + " has no effect on " + escaped(object.op));
         } else if (!field.unless.empty() && given(field.unless)) {
-            warn("field " + path_of(field.name) + " has no effect beside " + field.unless);
+            auto problem = "field " + path_of(field.name) + " has no effect beside " + field.unless;
+            if (field.guard) {
+                reject(problem);
+            } else {
+                warn(std::move(problem));
+            }
         }
     }
 }
 
-void RequestCheck::ignore(const std::string& problem, std::string_view suggestion, bool harmful) {
-    const std::string hint =
-        suggestion.empty() ? "" : "; did you mean " + std::string(suggestion) + "?";
-    if (!schema_.strict && !harmful) {
+void RequestCheck::ignore(const std::string& problem, const std::string& hint) {
+    if (schema_.strict) {
+        reject(problem + hint);
+    } else {
         warn(problem + " is ignored" + hint);
-    } else if (!rejection_) {
-        rejection_ = "nothing was changed: " + problem + hint;
     }
+}
+
+void RequestCheck::reject(const std::string& problem) {
+    if (!rejection_) {
+        rejection_ = "nothing was changed: " + problem;
+        warnings_.clear(); // they would say that a part is ignored
+    }
+}
+
+Result<void> RequestCheck::result() const {
+    if (rejection_) {
+        return fail(Errc::invalid_argument, *rejection_);
+    }
+    return {};
 }
 
 std::string RequestCheck::escaped(std::string_view name) {
@@ -178,7 +277,8 @@ std::string RequestCheck::escaped(std::string_view name) {
 }
 
 void RequestCheck::warn(std::string text) {
-    if (warnings_.size() < kMaxWarnings && std::ranges::find(warnings_, text) == warnings_.end()) {
+    if (!rejection_ && warnings_.size() < kMaxWarnings &&
+        std::ranges::find(warnings_, text) == warnings_.end()) {
         warnings_.push_back(std::move(text));
     }
 }

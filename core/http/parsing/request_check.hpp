@@ -43,6 +43,8 @@ public:
     const RequestSchema& schema() const noexcept { return schema_; }
     const std::vector<std::string>& warnings() const noexcept { return warnings_; }
     const std::optional<std::string>& rejection() const noexcept { return rejection_; }
+    /// The rejection as an error. A route that checks its own body must call this before it acts.
+    Result<void> result() const;
 
 private:
     static constexpr std::size_t kMaxFields = 64; ///< of one object in the schema
@@ -52,12 +54,29 @@ private:
         bool array;
         const Shape::Field* field = nullptr; ///< the current member, if it is known
         std::bitset<kMaxFields> given{};     ///< by position in shape->fields
+        std::bitset<kMaxFields> guarded{};   ///< the guarded fields that it has
+        std::bitset<kMaxFields> suspected{}; ///< those for which an unknown field may stand
         std::string op{};
+
+        std::size_t position_of(const Shape::Field& known) const noexcept {
+            return static_cast<std::size_t>(&known - shape->fields.data());
+        }
+    };
+    /// A field that objects of `shape` do not have.
+    struct Unknown {
+        const Shape* shape;
+        std::string name;
+        const Shape* owner = nullptr;        ///< the shape that has `guard`
+        const Shape::Field* guard = nullptr; ///< the guarded field that it stands for, if any
+        std::string problem{};               ///< if an object lacks that field
     };
 
     void unknown_field(const Shape& shape);
+    Unknown report_unknown(const Shape& shape);
+    void check_guards(const Container& object);
     void check_combinations(const Container& object);
-    void ignore(const std::string& problem, std::string_view suggestion, bool harmful);
+    void ignore(const std::string& problem, const std::string& hint);
+    void reject(const std::string& problem);
     /// The path of a member of the innermost object: "items[].queue".
     std::string path_of(std::string_view name) const;
 
@@ -66,7 +85,7 @@ private:
     std::vector<Container> open_;
     const Shape* next_;
     std::optional<std::string> unknown_; ///< the name of the current member, if it is not known
-    std::vector<std::pair<const Shape*, std::string>> reported_;
+    std::vector<Unknown> reported_;
     std::vector<std::string> warnings_;
     std::optional<std::string> rejection_;
 };

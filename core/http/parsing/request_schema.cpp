@@ -27,7 +27,7 @@ public:
         for (std::size_t i = 0; i < parameters.size(); ++i) {
             if (const Value parameter = resolve(parameters.at(i));
                 parameter["in"].string() == "query") {
-                schema.parameters.emplace_back(parameter["name"].string());
+                merge_field(parameter["name"].string(), parameter["schema"], {}, schema.query);
             }
         }
         const Value body = resolve(operation["requestBody"]);
@@ -77,7 +77,7 @@ private:
         Shape::Field& field = found != shape.fields.end() ? *found : shape.fields.emplace_back();
         field.name = name;
         field.unless += schema["x-unless"].string();
-        field.guard = schema["x-guard"].boolean().value_or(false);
+        field.guard = field.guard || schema["x-guard"].boolean().value_or(false);
         if (!op.empty()) {
             field.ops.emplace_back(op);
         }

@@ -14,7 +14,7 @@ struct Shape {
         std::unique_ptr<Shape> shape;      ///< null: the value is not inspected
         std::vector<std::string> ops;      ///< `x-ops`: the operations that read it; empty: all
         std::string unless;                ///< `x-unless`: a field that takes precedence
-        bool guard = false;                ///< `x-guard`: a misspelling of it is rejected
+        bool guard = false;                ///< `x-guard`: a misspelling in its place is rejected
         std::vector<std::string> confused; ///< `x-confused-with`: its names elsewhere
     };
     bool closed = false; ///< `fields` lists every field that is read
@@ -24,7 +24,7 @@ struct Shape {
 
 struct RequestSchema {
     std::string route; ///< "POST /api/v1/dlq/{id}/replay"
-    std::vector<std::string> parameters;
+    Shape query;       ///< a field for each parameter
     Shape body;
     bool has_body = false;
     bool strict = false; ///< `x-strict`: reject whatever would be ignored

@@ -55,11 +55,19 @@ std::optional<std::string_view> only_header(const Request& request, std::string_
     return found.value_or(std::string_view());
 }
 
-std::optional<auth::Identity> identity_of(const Request& request, const auth::Verifier& verifier) {
+Task<std::optional<auth::Identity>> identity_of(const Request& request,
+                                                const auth::Verifier& verifier, Workers& workers) {
     const auto field = only_header(request, "authorization");
     const auto token = field ? auth::token_of(*field) : std::string_view();
     auto identity = verifier.verify(token);
-    return identity ? std::optional(std::move(*identity)) : std::nullopt;
+    if (!identity && identity.error() == auth::Refusal::unknown_key) {
+        QUEEN_RUN(verifier.await_keys(workers));
+        identity = verifier.verify(token);
+    }
+    if (!identity) {
+        co_return std::nullopt;
+    }
+    co_return std::move(*identity);
 }
 
 Access::Access(const auth::Verifier* verifier, const settings::AuthSettings& auth,
@@ -80,9 +88,15 @@ Admission Access::admit(const Request& request, const std::vector<std::string>& 
     if (needs_token) {
         auto identity = identify(request);
         if (!identity) {
-            return {std::move(caller), std::move(identity.error())};
+            return {std::move(caller), std::move(identity.error().reply),
+                    identity.error().unknown_key};
         }
         caller.identity = std::move(*identity);
+    }
+    // A public route reaches no tenant's data. Its token, which is not read, may name the tenant.
+    if (!tenants_ && !needs_token && route != nullptr &&
+        (route->level == auth::Level::open || route->level == auth::Level::page)) {
+        return {std::move(caller)};
     }
     auto tenant = tenant_of(request, caller.identity);
     if (tenant) {
@@ -96,25 +110,23 @@ Admission Access::admit(const Request& request, const std::vector<std::string>& 
     if (!tenant) {
         return {std::move(caller), std::move(tenant.error())};
     }
-    if (needs_token || verifier_ == nullptr) { // a token that was not read may name that tenant
-        const auto named = only_header(request, "x-queen-tenant");
-        caller.names_other_tenant =
-            !tenants_ && caller.identity.tenant.empty() && named != "" && named != kDefaultTenant;
-    }
     return {std::move(caller)};
 }
 
 tl::expected<std::string, Reply> Access::tenant_of(const Request& request,
                                                    const auth::Identity& identity) const {
     const bool bound = !identity.tenant.empty();
-    if (!bound && !tenants_) {
-        return std::string(kDefaultTenant);
-    }
     const auto header = only_header(request, "x-queen-tenant");
     if (header && header->empty()) {
         return bound ? identity.tenant : std::string(kDefaultTenant);
     }
     const auto id = header ? parse_uuid(*header) : std::nullopt;
+    if (!bound && !tenants_ && (!id || to_string(*id) != kDefaultTenant)) {
+        return tl::unexpected<Reply>(error_reply(
+            400, "bad_request",
+            "x-queen-tenant names another tenant, but tenancy.header is off; remove the client's "
+            "tenant to use the default one, or use a token that is bound to the tenant"));
+    }
     if (!id) {
         return tl::unexpected<Reply>(
             error_reply(400, "bad_request", "invalid x-queen-tenant header (must be a UUID)"));
@@ -127,18 +139,20 @@ tl::expected<std::string, Reply> Access::tenant_of(const Request& request,
     return tenant;
 }
 
-tl::expected<auth::Identity, Reply> Access::identify(const Request& request) const {
+tl::expected<auth::Identity, Access::Unidentified> Access::identify(const Request& request) const {
+    using Failure = tl::unexpected<Unidentified>;
     const auto field = only_header(request, "authorization");
     if (!field) {
-        return tl::unexpected<Reply>(unauthorized(auth::text_of(auth::Refusal::bad_header), true));
+        return Failure(Unidentified{unauthorized(auth::text_of(auth::Refusal::bad_header), true)});
     }
     const std::string_view token = auth::token_of(*field);
     if (token.empty()) {
-        return tl::unexpected<Reply>(unauthorized("Authentication required", false));
+        return Failure(Unidentified{unauthorized("Authentication required", false)});
     }
     auto identity = verifier_->verify(token);
     if (!identity) {
-        return tl::unexpected<Reply>(unauthorized(auth::text_of(identity.error()), true));
+        return Failure(Unidentified{unauthorized(auth::text_of(identity.error()), true),
+                                    identity.error() == auth::Refusal::unknown_key});
     }
     return std::move(*identity);
 }

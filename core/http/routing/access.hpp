@@ -15,15 +15,15 @@ namespace queen::http {
 
 /// Whose request it is.
 struct Admitted {
-    auth::Identity identity;         ///< nobody when no token was asked for
-    std::string tenant;              ///< uuid text, lower case
-    bool names_other_tenant = false; ///< in a header that the broker ignores
+    auth::Identity identity; ///< nobody when no token was asked for
+    std::string tenant;      ///< uuid text, lower case
 };
 
 /// The result of the access checks. A caller that is rejected may still be known.
 struct Admission {
     Admitted caller;
     std::optional<Reply> rejection{}; ///< 401, 403 or 400
+    bool unknown_key = false;         ///< the result may differ after Verifier::await_keys()
 };
 
 /// @thread any, concurrently
@@ -40,7 +40,12 @@ public:
                     const Route* route) const;
 
 private:
-    tl::expected<auth::Identity, Reply> identify(const Request& request) const;
+    struct Unidentified {
+        Reply reply;
+        bool unknown_key = false;
+    };
+
+    tl::expected<auth::Identity, Unidentified> identify(const Request& request) const;
     /// A token's tenant takes precedence, and the header may only repeat it.
     tl::expected<std::string, Reply> tenant_of(const Request& request,
                                                const auth::Identity& identity) const;
@@ -54,8 +59,8 @@ private:
 /// The one value of a header; "" when it is absent, nullopt when it is there more than once.
 std::optional<std::string_view> only_header(const Request& request, std::string_view name);
 
-/// Who the token of a request names; nullopt without one that is good. For routes that ask nobody
-/// and tell who asks.
-std::optional<auth::Identity> identity_of(const Request& request, const auth::Verifier& verifier);
+/// Verifies the token of a request, for a route that requires none but reports who the caller is.
+Task<std::optional<auth::Identity>> identity_of(const Request& request,
+                                                const auth::Verifier& verifier, Workers& workers);
 
 } // namespace queen::http

@@ -117,11 +117,10 @@ tl::expected<BodyDecoder::Reservation, Reply> BodyDecoder::decode(Request& reque
     } else if (body.starts_with(kGzipMagic)) {
         return rejection("the body is compressed; add the header Content-Encoding: gzip");
     }
-    if (const char* encoding = wide_encoding(body)) {
-        return rejection(std::string("the body is ") + encoding + "; send UTF-8");
-    }
-    if (body.starts_with(kUtf8Bom)) {
+    if (const auto encoding = marked_encoding(body); encoding == "UTF-8") {
         body.erase(0, kUtf8Bom.size());
+    } else if (!encoding.empty()) {
+        return rejection("the body is " + std::string(encoding) + "; send UTF-8");
     }
     return reservation;
 }

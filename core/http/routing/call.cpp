@@ -51,12 +51,6 @@ void Call::reply(Reply reply) {
             }
         }
     }
-    if (admitted_.names_other_tenant) { // last, because some clients show only the first warning
-        check_.warn(
-            "the tenant in x-queen-tenant is ignored because tenancy.header is off: all clients "
-            "share the default tenant and its jobs; existing jobs stay there when you switch it "
-            "on");
-    }
     add_warnings(reply);
     exchange_->reply(std::move(reply), std::exchange(undelivered_, nullptr));
 }

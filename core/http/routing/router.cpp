@@ -80,7 +80,12 @@ Task<> Routes::serve(std::unique_ptr<Call> call, const Route& route,
     QUEEN_RUN(switch_to(services_.workers));
     Result<Reply> response;
     try {
-        if (auto rejection = admit(*call, route, segments)) {
+        auto admission = access_.admit(call->request(), segments, &route);
+        if (admission.unknown_key) {
+            QUEEN_RUN(services_.verifier->await_keys(services_.workers));
+            admission = access_.admit(call->request(), segments, &route);
+        }
+        if (auto rejection = admit(*call, route, std::move(admission))) {
             response = std::move(*rejection);
         } else {
             QUEEN_AWAIT(response, route.handle(*call));
@@ -99,9 +104,7 @@ Task<> Routes::serve(std::unique_ptr<Call> call, const Route& route,
     call->reply(std::move(reply));
 }
 
-std::optional<Reply> Routes::admit(Call& call, const Route& route,
-                                   const std::vector<std::string>& segments) {
-    auto admission = access_.admit(call.request(), segments, &route);
+std::optional<Reply> Routes::admit(Call& call, const Route& route, Admission admission) {
     call.admit(std::move(admission.caller));
     if (admission.rejection) {
         return std::move(admission.rejection);

@@ -24,8 +24,7 @@ private:
     const Details& details_of(const Route& route) const;
     Task<> serve(std::unique_ptr<Call> call, const Route& route, std::vector<std::string> segments);
     /// Checks everything that comes before the handler. @return the response if it is rejected
-    std::optional<Reply> admit(Call& call, const Route& route,
-                               const std::vector<std::string>& segments);
+    std::optional<Reply> admit(Call& call, const Route& route, Admission admission);
 
     Services services_;
     Access access_;

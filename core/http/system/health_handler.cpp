@@ -1,5 +1,5 @@
 #include "base/json/json.hpp"
-#include "broker/cluster/readiness.hpp"
+#include "broker/peers/readiness.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 

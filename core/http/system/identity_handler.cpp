@@ -16,6 +16,7 @@ std::string_view role_of(auth::Roles roles) {
            : roles.has(auth::Role::read_only)       ? "read-only"
            : roles.has(auth::Role::produce_consume) ? "produce-consume"
            : roles.has(auth::Role::write_only)      ? "write-only"
+           : roles.has(auth::Role::metrics)         ? "metrics"
                                                     : "none";
 }
 
@@ -47,7 +48,8 @@ Response auth_me(Call& call) {
     if (verifier == nullptr) {
         co_return json_reply(render_me(kSlug, "admin", kDefaultTenant, call.tenant(), true));
     }
-    const auto identity = identity_of(call.request(), *verifier);
+    QUEEN_AWAIT(const auto identity,
+                identity_of(call.request(), *verifier, call.services().workers));
     if (!identity) {
         co_return error_reply(401, "auth_required", "auth_required");
     }
@@ -75,6 +77,7 @@ Response auth_logout(Call& /*call*/) {
     co_return json_reply(R"({"ok":true})");
 }
 
+/// The libraries of 0.7.0 need `features`. The list does not grow, because others read `version`.
 Response get_capabilities(Call& call) {
     co_return json_reply(
         R"({"version":)" + json::quoted(call.services().version) +

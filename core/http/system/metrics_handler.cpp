@@ -40,8 +40,8 @@ Response get_mesh(Call& call) {
 }
 
 constexpr Route kMetricsRoutes[] = {
-    {"GET", "/metrics", Level::page, get_metrics},
-    {"GET", "/metrics/prometheus", Level::page, get_prometheus},
+    {"GET", "/metrics", Level::metrics, get_metrics},
+    {"GET", "/metrics/prometheus", Level::metrics, get_prometheus},
     {"GET", "/api/v1/system/candidates", Level::admin, get_candidates},
     {"GET", "/internal/api/inter-instance/stats", Level::admin, get_mesh},
 };

@@ -1,8 +1,8 @@
 // The cluster-wide switches, the spool's status, and the refresh and reload commands.
 #include "base/json/json.hpp"
-#include "broker/cluster/switches.hpp"
+#include "broker/peers/switches.hpp"
 #include "broker/produce/push.hpp"
-#include "broker/stats/statistics.hpp"
+#include "broker/statistics/statistics.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"

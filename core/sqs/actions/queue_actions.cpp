@@ -1,9 +1,11 @@
 // Creating, finding, changing and deleting queues.
 #include "base/text/base64.hpp"
+#include "broker/push/encryption.hpp"
 #include "broker/queues/operations.hpp"
 #include "model/names.hpp"
 #include "sqs/actions/action.hpp"
 #include "sqs/protocol/characters.hpp"
+#include "sqs/protocol/json_protocol.hpp"
 #include "sqs/state.hpp"
 
 #include <algorithm>
@@ -62,6 +64,30 @@ ApiResult<void> check_new_name(const Queue& queue, const StringMap& attributes) 
     return {};
 }
 
+bool denies(const Value& policy) {
+    return (policy.name == "Effect" && policy.text == "Deny") ||
+           std::ranges::any_of(policy.children, denies);
+}
+
+/// Rejects a protection that the broker would report and not provide.
+ApiResult<void> check_protections(const Call& call, const StringMap& attributes) {
+    if (const StringMap asked = encryption_requests(attributes);
+        !asked.empty() && call.engine.encryption.cipher() == nullptr) {
+        return fail(kInvalidAttributeValue,
+                    "Invalid value for the parameter " + asked.begin()->first +
+                        ". Reason: Encryption needs a key; set encryption.key on the broker.");
+    }
+    if (const auto policy = attributes.find("Policy");
+        policy != attributes.end() && !call.key_id.empty() &&
+        denies(read_json(policy->second).value_or(Value{}))) {
+        return fail(kInvalidAttributeValue,
+                    "Invalid value for the parameter Policy. Reason: The broker does not enforce "
+                    "Deny; limit the role and the queues of each key in sqs.keys instead.");
+    }
+    return {};
+}
+
+/// Encryption is not compared: a repeated CreateQueue may turn it on, and cannot turn it off.
 ApiResult<void> check_same(const Call& call, const Queue& existing, const StringMap& attributes) {
     Queue wanted = existing;
     if (auto set = wanted.set_attributes(attributes); !set) {
@@ -70,7 +96,8 @@ ApiResult<void> check_same(const Call& call, const Queue& existing, const String
     StringMap before = existing.attributes(call.region);
     StringMap after = wanted.attributes(call.region);
     for (const auto& attribute : attributes) {
-        if (before[attribute.first] != after[attribute.first]) {
+        if (attribute.first != "KmsMasterKeyId" && attribute.first != "SqsManagedSseEnabled" &&
+            before[attribute.first] != after[attribute.first]) {
             return fail(kQueueNameExists, "A queue already exists with the same name and a "
                                           "different value for attribute " +
                                               attribute.first);
@@ -85,6 +112,7 @@ Response create_queue(Call& call) {
     const StringMap attributes = input.string_map("Attributes");
     const StringMap tags = input.string_map(call.input.find("tags") != nullptr ? "tags" : "Tags");
     QUEEN_CHECK(input.status());
+    QUEEN_CHECK(check_protections(call, attributes));
 
     QUEEN_TRY(QueuePtr existing, call.find_queue(queue.name));
     if (!existing) {
@@ -110,6 +138,11 @@ Response create_queue(Call& call) {
     }
     if (existing) {
         QUEEN_CHECK(check_same(call, *existing, attributes));
+    }
+    const StringMap encryption = encryption_requests(attributes);
+    if (existing && !existing->is_encrypted() && !encryption.empty()) {
+        const auto change = [&encryption](Queue& each) { return each.set_attributes(encryption); };
+        QUEEN_CHECK(call.queues.update(call.tenant, existing, change));
     }
     co_return url_result(call, queue.name);
 }
@@ -215,6 +248,7 @@ Response set_attributes(Call& call) {
         input.reject(missing_parameter("Attribute.Name"));
     }
     QUEEN_CHECK(input.status());
+    QUEEN_CHECK(check_protections(call, changes));
     const auto change = [&changes](Queue& queue) {
         queue.modified_at = since_epoch<seconds>().count();
         return queue.set_attributes(changes);

@@ -129,9 +129,6 @@ Received describe_message(const Call& call, const Options& options, const Receip
     out.add_string("MD5OfBody", to_hex(md5(message.body)));
     out.add_string("Body", std::move(message.body));
     filter_attributes(message.attributes, options.attribute_filters);
-    if (stored.undecryptable) {
-        message.attributes["queen.undecryptable"] = {"String", "true"};
-    }
     if (!message.attributes.empty()) {
         out.add_string("MD5OfMessageAttributes", digest_of(message.attributes));
         write_attributes(out.add("MessageAttributes", Value::Kind::object), message.attributes);

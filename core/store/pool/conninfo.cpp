@@ -105,6 +105,12 @@ Result<std::string> complete_conninfo(const std::string& url) {
     return out;
 }
 
+std::string application_name_of(const std::string& conninfo) {
+    std::string why;
+    const auto names = values_of(parse(conninfo, why), "application_name");
+    return names.size() == 1 ? names.front() : "";
+}
+
 std::string with_host_first(const std::string& conninfo, const std::string& host,
                             const std::string& port) {
     std::string why;

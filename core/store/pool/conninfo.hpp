@@ -34,6 +34,9 @@ struct ConnectionPlan {
 /// A host's string does not depend on its position in the list.
 ConnectionPlan plan_connection(const std::string& conninfo);
 
+/// Empty if the string has none, or one with a comma.
+std::string application_name_of(const std::string& conninfo);
+
 /// Host, port, user and database for log lines; never a password.
 std::string describe_conninfo(const std::string& conninfo);
 

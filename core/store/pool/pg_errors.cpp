@@ -40,6 +40,10 @@ Error error_of(const PGresult* result, const PGconn* connection) {
     if (const std::string detail = error_field(result, PG_DIAG_MESSAGE_DETAIL); !detail.empty()) {
         error.message += " (" + detail + ")";
     }
+    // The broker's functions return stored data in this field, because PostgreSQL does not log it.
+    if (error.sqlstate.starts_with('Q')) {
+        error.message += error_field(result, PG_DIAG_COLUMN_NAME);
+    }
     if (error.sqlstate.starts_with("08")) { // a pooler lost its server, possibly after the commit
         error.sqlstate.clear();
     }

@@ -29,6 +29,13 @@ namespace {
 using Poco::Data::PostgreSQL::SessionHandle;
 using std::chrono::milliseconds;
 
+/// A proxy that starts one backend for each client, as Neon's does, passes on the client's startup
+/// parameters. A pooler logs in with its own, and applies those of each client with SET.
+/// This returns the application name with which the backend was started, if that still applies.
+constexpr const char* kStartupName =
+    "select case when count(*) = 2 then current_setting('application_name') else '' end "
+    "from pg_settings where source = 'client' and name in ('application_name', 'client_encoding')";
+
 constexpr milliseconds kSetUpTime{5'000};
 constexpr std::chrono::seconds kTimeoutLogInterval{30};
 
@@ -226,7 +233,14 @@ Result<void> PgSession::set_up() {
     in_recovery_ = server->in_recovery;
     backend_pid_ = server->backend_pid;
     read_only_ = server->read_only;
-    pooled_ = backend_pid_ != PQbackendPID(connection()); // a pooler invents the id it reports
+    pooled_ = false;
+    if (is_proxied()) {
+        const auto name = read_result<std::string>(query(kStartupName));
+        if (!name) {
+            return fail(name.error());
+        }
+        pooled_ = name->empty() || *name != application_name_of(conninfo_);
+    }
     if (!pooled_) {
         if (const auto applied = query(session_settings()); !applied) {
             return fail(applied.error());
@@ -234,6 +248,10 @@ Result<void> PgSession::set_up() {
         refresh_at_ = clock_.now() + kDurabilityRefresh;
     }
     return {};
+}
+
+bool PgSession::is_proxied() const {
+    return backend_pid_ != PQbackendPID(connection_);
 }
 
 void PgSession::on_notice(const PGresult* notice) {
@@ -377,8 +395,8 @@ void PgSession::finish_cancel(std::optional<Error>& error) {
     if (error && error->code == Errc::timeout && open_) {
         error->message = "the statement timed out and was cancelled";
     }
-    // libpq 15 sends the cancel key without TLS, and a pooler may forward the request late.
-    if (pooled_ || PQsslInUse(connection()) != 0) {
+    // libpq 15 sends the cancel key without TLS, and a proxy may forward the request late.
+    if (is_proxied() || PQsslInUse(connection()) != 0) {
         quarantine();
     }
 }

@@ -104,6 +104,8 @@ private:
     void on_notice(const pg_result* notice);
     Wait wait_until(SteadyTime deadline);
     Error lost_error();
+    /// Whether a pooler or another proxy has invented the backend id that libpq knows.
+    bool is_proxied() const;
 
     const std::shared_ptr<DatabaseAddress> address_;
     const StatementLimits limits_;

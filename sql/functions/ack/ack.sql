@@ -94,14 +94,14 @@ BEGIN
     END IF;
 END $$;
 
--- Has the effect of _ack with a `completed` ack of each of the completions' offsets. p_once is that of _ack.
+-- Has the effect of _ack with a `completed` ack of each of the completions' offsets.
 -- Returns a result for each completion that it has applied, numbered by its position.
 --
 -- It skips a completion that is not the plain case, or whose partition is not the tenant's. The broker then calls
 -- log_ack_v3, which reports the reason for each message. With p_wait, it waits briefly for the cursors unless the short
 -- path applies.
 CREATE OR REPLACE FUNCTION queen._complete(
-    p_completions queen.completion[], p_once boolean, p_now timestamptz, p_wait boolean)
+    p_completions queen.completion[], p_now timestamptz, p_wait boolean)
 RETURNS queen.ack_result[]
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -126,7 +126,7 @@ BEGIN
         v_results := v_results || queen._complete_individually(p_completions, p_now);
     END IF;
     IF v_individual < cardinality(p_completions) THEN
-        v_results := array_cat(v_results, queen._complete_batches(p_completions, p_once, p_now));
+        v_results := array_cat(v_results, queen._complete_batches(p_completions, p_now));
     END IF;
     RETURN v_results;
 END $$;

@@ -5,8 +5,8 @@
 CREATE OR REPLACE FUNCTION queen._retry_delay(p_queue queen.queues, p_failures integer) RETURNS interval
 LANGUAGE sql VOLATILE AS $$
     SELECT interval '1 ms' * least(
-        CASE WHEN p_queue.retry_backoff = 1 THEN coalesce(p_queue.retry_delay, 0)
-             ELSE coalesce(p_queue.retry_delay, 1000) * exp(least(p_failures * ln(p_queue.retry_backoff), 30))
+        CASE WHEN p_queue.retry_backoff = 1 THEN queen._first_retry_delay(p_queue)
+             ELSE queen._first_retry_delay(p_queue) * exp(least(p_failures * ln(p_queue.retry_backoff), 30))
         END,
         coalesce(nullif(p_queue.retry_delay_max, 0), 2147483647))
         * CASE WHEN p_queue.retry_backoff = 1 THEN 1 ELSE 1 - random() / 5 END

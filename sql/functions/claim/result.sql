@@ -5,6 +5,7 @@
 --   last         the same for the last delivery of a message whose lease has expired before. It may be what kills its
 --                consumers, so the pop gets nothing else.
 --   exhausted    the messages have reached maxDeliveries; the broker must dead-letter them under the pop's lease
+--   unconfirmed  an auto-ack pop has a lease instead; see functions/consume/ciphertext.sql
 --
 -- The states of a verdict:
 --

@@ -72,8 +72,9 @@ BEGIN
 END $$;
 
 -- Pops across the partitions of a queue, after registering the group. Without p_create, a missing queue is empty and
--- the group is not registered.
-CREATE OR REPLACE FUNCTION queen.log_claim_queue_v4(p_queue text, p_pop queen.pop, p_scan text, p_create boolean)
+-- the group is not registered. ciphertext.sql explains p_confirms.
+CREATE OR REPLACE FUNCTION queen.log_claim_queue_v4(
+    p_queue text, p_pop queen.pop, p_scan text, p_create boolean, p_confirms boolean DEFAULT false)
 RETURNS queen.pop_result
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
@@ -85,6 +86,9 @@ DECLARE
 BEGIN
     IF NOT v_limits.registered THEN
         RETURN ROW(ARRAY[v_limits], NULL, NULL)::queen.pop_result;
+    ELSIF p_confirms AND p_pop.auto_ack AND v_queue.has_ciphertext THEN
+        p_pop.auto_ack := false;
+        RETURN queen._unconfirmed(queen._claim_scanned(ARRAY[v_queue.id], p_pop, p_scan, v_limits), '{1}');
     END IF;
     RETURN queen._claim_scanned(ARRAY[v_queue.id], p_pop, p_scan, v_limits);
 END $$;

@@ -80,6 +80,16 @@ BEGIN
     RETURN false;
 END $$;
 
+-- Ends the batch of a live cumulative lease at p_last, before its consumer has seen it. Returns whether there was one.
+CREATE OR REPLACE FUNCTION queen.log_shorten_batch_v1(p_pid uuid, p_group text, p_lease text, p_last bigint)
+RETURNS boolean
+LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+    UPDATE queen.log_consumers c SET batch_end = least(c.batch_end, p_last)
+    WHERE c.partition_id = p_pid AND c.consumer_group = p_group AND queen._is_leased_by(c, p_lease, queen._clock());
+    RETURN FOUND;
+END $$;
+
 -- Hides the visible ones among some messages of a locked cursor's runs until p_until, without counting a delivery.
 CREATE OR REPLACE FUNCTION queen._hide_messages(
     p_cursor queen.log_consumers, p_offsets int8multirange, p_until timestamptz, p_now timestamptz)

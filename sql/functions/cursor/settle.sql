@@ -6,7 +6,7 @@
 -- An incomplete batch keeps its attempt count at its first open offset, so that the next delivery
 -- continues the count. The used retries are cleared when the batch is complete or the cursor passes
 -- the message that used them. After a complete batch, the cursor jumps over the messages that have expired
--- behind it.
+-- behind it. The caller passes the implied messages to _add_implied.
 CREATE OR REPLACE FUNCTION queen._settle(p_settlements queen.settlement[]) RETURNS integer[]
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -26,8 +26,6 @@ BEGIN
                                   WHEN s.committed < c.batch_end THEN s.committed + 1 END,
             attempt_count = CASE WHEN s.committed = c.committed OR NOT s.reset AND s.committed < c.batch_end
                                  THEN greatest(c.attempt_count - s.refund::integer, 0) ELSE 0 END,
-            implied = coalesce(s.implied, c.implied),
-            implied_lease = coalesce(s.implied_lease, c.implied_lease),
             last_error = coalesce(s.error, CASE WHEN s.committed = c.committed THEN c.last_error END),
             prior_attempt_offset = NULL,
             prior_attempt_count = 0,
@@ -41,15 +39,6 @@ BEGIN
         RETURNING s.ordinality::integer AS n)
     SELECT array_agg(a.n) INTO v_applied FROM applied a;
     RETURN coalesce(v_applied, '{}');
-END $$;
-
--- Changes only which messages of a cursor count as implied.
-CREATE OR REPLACE FUNCTION queen._set_implied(p_cursor queen.log_consumers, p_implied int8multirange)
-RETURNS void
-LANGUAGE plpgsql AS $$
-BEGIN
-    UPDATE queen.log_consumers c SET implied = p_implied
-    WHERE c.partition_id = p_cursor.partition_id AND c.consumer_group = p_cursor.consumer_group;
 END $$;
 
 -- The cursor after p_count messages of its runs were acknowledged for good, for _write_runs.

@@ -78,6 +78,10 @@ BEGIN
     FROM unnest(p_pids, p_committed) AS u (pid, committed), queen._cursor(u.pid, p_group) k,
          LATERAL (SELECT p.id, p.queue_id, p.jobs_to FROM queen.log_partitions p WHERE p.id = u.pid LIMIT 1) p
     WHERE p_group = queen._queue_mode() AND k.committed < least(u.committed, coalesce(p.jobs_to, -1));
+    DELETE FROM queen.log_implied i WHERE i.ctid = ANY (ARRAY(
+        SELECT l.ctid FROM unnest(p_pids, p_committed) AS u (pid, committed), LATERAL (
+            SELECT l.ctid FROM queen.log_implied l
+            WHERE l.partition_id = u.pid AND l.consumer_group = p_group AND l.last_offset > u.committed OFFSET 0) l));
     UPDATE queen.log_consumers c SET
         committed = u.committed,
         worker_id = NULL, lease_expires_at = NULL, lease_acquired_at = NULL, batch_end = NULL,

@@ -33,16 +33,6 @@ LANGUAGE sql STABLE AS $$
         ORDER BY m.failed_at DESC, m.id DESC)
 $$;
 
--- The id of a dead letter's job. One that schema 6 stored has none of its own.
-CREATE OR REPLACE FUNCTION queen._job_of_letter(p_stored text, p_pid uuid, p_group text, p_offset bigint) RETURNS text
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    IF p_stored IS NOT NULL OR p_group <> queen._queue_mode() THEN
-        RETURN p_stored;
-    END IF;
-    RETURN (SELECT queen._shown_job_id(j.job_id) FROM queen._job_at(p_pid, p_offset) j WHERE j.outcome = 'dead');
-END $$;
-
 -- The dead letters with these ids, in the order of p_ids, with their queue and partition names. Once
 -- payloads and error texts together exceed p_bytes, that entry and the later ones have no payload
 -- (available is false), and their errors are cut to 1,000 characters. The first entry is always
@@ -54,8 +44,7 @@ LANGUAGE sql STABLE AS $$
            d.consumer_group, d."offset", d.message_id, d.transaction_id, d.trace_id, d.producer_sub,
            CASE WHEN d.fits THEN d.payload END, d.encrypted, d.fits,
            CASE WHEN d.fits THEN d.error ELSE left(d.error, 1000) END, d.retry_count,
-           d.created_at, d.failed_at, d.timer_key,
-           queen._job_of_letter(d.job_id, d.partition_id, d.consumer_group, d."offset"), d.task, d.error_type
+           d.created_at, d.failed_at, d.timer_key, d.job_id, d.task, d.error_type
     FROM (SELECT l.*, w.ord,
                  w.ord = 1 OR sum(coalesce(octet_length(l.payload), 0)::bigint
                                   + coalesce(octet_length(l.error), 0)) OVER (ORDER BY w.ord)

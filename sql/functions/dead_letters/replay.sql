@@ -25,7 +25,7 @@ BEGIN
     FROM unnest(p_ids) WITH ORDINALITY AS u (id, n),
          LATERAL (SELECT l.encrypted, ROW(u.n - 1, l.priority,
                              CASE WHEN l.queue_id = v_qid AND coalesce(p_group = queen._queue_mode(), true)
-                                  THEN queen._job_of_letter(l.job_id, l.partition_id, l.consumer_group, l."offset") END,
+                                  THEN l.job_id END,
                              queen._replay_id(l.id), l.task)::queen.job_frame_v2 AS frame
                   FROM queen.log_dlq l WHERE l.id = u.id OFFSET 0) l;
 END $$;

@@ -60,7 +60,7 @@ LANGUAGE sql IMMUTABLE AS $$
                 ELSE '''' || replace(p_text, '''', '''"''"''') || '''' END
 $$;
 
--- An argument of `queenctl configure`. Zero has the effect of a delay that is not set.
+-- An argument of `queenctl queues configure`. Zero has the effect of a delay that is not set.
 CREATE OR REPLACE FUNCTION queen._option_argument(p_option text, p_value jsonb) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$
     SELECT queen._shell_word(p_option || '=' || CASE WHEN length(p_value::text) > 500 THEN 'VALUE'
@@ -74,10 +74,9 @@ LANGUAGE sql STABLE AS $$
     SELECT string_agg(format('%s is %s%s instead of %s', d.option, queen._shown_value(d.stored),
                              ' (' || d.origin || ')', queen._shown_value(d.wanted)), ', ' ORDER BY d.option)
            || format('; to apply the code''s values, run `%s`', concat_ws(
-                  ' ', 'queenctl configure', queen._shell_word(v.queue),
+                  ' ', 'queenctl queues configure', queen._shell_word(v.queue),
                   string_agg(queen._option_argument(d.option, d.wanted), ' ' ORDER BY d.option)
                       FILTER (WHERE NOT d.resets),
-                  coalesce('--reset ' || string_agg(d.option, ',' ORDER BY d.option) FILTER (WHERE d.resets),
-                           '--merge')))
+                  '--reset ' || string_agg(d.option, ',' ORDER BY d.option) FILTER (WHERE d.resets)))
     FROM queen._differences(v, p_defaults, coalesce(p_options, '{}')) d
 $$;

@@ -1,7 +1,7 @@
 -- The layers of a declared queue's options: an operator's value, else the declared one, else the default.
 --
--- The row of `queues` always has the resulting values, so nothing else reads the layers. A JSON null stands for an
--- option that is not set. Locks: whoever changes a layer holds the queue's creation key.
+-- The row of `queues` always has the resulting values, so nothing else reads the layers. A JSON null stands for a
+-- retryDelay that is not set. Locks: whoever changes a layer holds the queue's creation key.
 
 CREATE OR REPLACE FUNCTION queen._declaration(p_tenant uuid, p_name text) RETURNS queen.queue_declarations
 LANGUAGE sql STABLE AS $$
@@ -22,13 +22,13 @@ $$;
 CREATE OR REPLACE FUNCTION queen._stored_values(q queen.queues) RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     SELECT CASE WHEN q.id IS NULL THEN '{}'
-                ELSE queen._options_of(q) || jsonb_build_object('retryDelay', q.retry_delay, 'ttl', q.ttl) END
+                ELSE queen._options_of(q) || jsonb_build_object('retryDelay', q.retry_delay) END
 $$;
 
 -- The values that all options would have if only p_given were set.
 CREATE OR REPLACE FUNCTION queen._resulting_values(p_given jsonb) RETURNS jsonb
 LANGUAGE sql STABLE AS $$
-    SELECT jsonb_object_agg(o.option, o.fallback) || '{"retryDelay": null, "ttl": null}' || jsonb_strip_nulls(p_given)
+    SELECT jsonb_object_agg(o.option, o.fallback) || '{"retryDelay": null}' || jsonb_strip_nulls(p_given)
            || CASE WHEN p_given ->> 'ordering' = 'none' THEN '{"ackMode": "individual"}'::jsonb ELSE '{}' END
     FROM queen._queue_options() o
 $$;
@@ -95,6 +95,7 @@ BEGIN
 END $$;
 
 -- An operator's change; see _set_options. On a declared queue, it changes only the operator's layer.
+-- A replace never switches encryption off, because Queen MQ's clients send false with every `create()`.
 CREATE OR REPLACE FUNCTION queen.configure_queue_v1(
     p_name text, p_options jsonb,
     p_tenant uuid DEFAULT '00000000-0000-0000-0000-000000000001')
@@ -107,8 +108,14 @@ DECLARE
     v_declared queen.queue_declarations;
     v_result   jsonb;
 BEGIN
+    IF v_mode = 'replace' AND v_given -> 'encryptionEnabled' IN ('false', 'null') THEN
+        v_given := v_given - 'encryptionEnabled';
+    END IF;
     PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, p_name));
     v_queue := queen._queue(p_tenant, p_name);
+    IF v_queue.retry_delay IS NULL AND v_given @> '{"retryDelay": 0, "retryBackoff": 1}' THEN
+        v_given := v_given - 'retryDelay';  -- the reported defaults, written back
+    END IF;
     v_declared := queen._declaration(p_tenant, v_queue.name);
     v_result := queen._set_options(p_tenant, p_name, v_given, v_declared.defaults || v_declared.options);
     IF v_result ? 'error' THEN

@@ -48,18 +48,15 @@ LANGUAGE sql STABLE AS $$
       AND queen._is_live(w, (SELECT queen._connected_until(p_now)))
 $$;
 
--- Describes a worker that declares a version now. p_worker may be null.
+-- Describes a worker that declares a version now.
 CREATE OR REPLACE FUNCTION queen._declarer(
     p_tenant uuid, p_queue text, p_kind text, p_subject text, p_digest text, p_worker uuid, p_retention_ms bigint,
     p_may_change boolean DEFAULT true)
 RETURNS queen.declaring_workers
 LANGUAGE sql AS $$
-    SELECT p_tenant, p_queue, p_kind, p_subject, coalesce(p_worker, queen._unknown_worker()), p_digest, p_may_change,
+    SELECT p_tenant, p_queue, p_kind, p_subject, p_worker, p_digest, p_may_change,
            p_retention_ms * interval '1 ms' AS retention, queen._clock() AS seen_at, false AS stopped
 $$;
-
-CREATE OR REPLACE FUNCTION queen._unknown_worker() RETURNS uuid
-LANGUAGE sql IMMUTABLE AS $$ SELECT '00000000-0000-0000-0000-000000000000'::uuid $$;
 
 -- Records a declaration. The first one of a worker also deletes the subject's workers that have fallen silent.
 CREATE OR REPLACE FUNCTION queen._see_worker(w queen.declaring_workers) RETURNS void
@@ -84,5 +81,4 @@ RETURNS void
 LANGUAGE sql AS $$
     UPDATE queen.declaring_workers w SET stopped = true
     WHERE (w.tenant_id, w.queue, w.kind, w.subject, w.worker) = (p_tenant, p_queue, p_kind, p_subject, p_worker)
-      AND p_worker <> queen._unknown_worker()
 $$;

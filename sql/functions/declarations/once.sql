@@ -1,10 +1,9 @@
--- Declarations that a program sends once: those of producers, and of the workers of 0.2.0. Only a change of the
--- declaration changes the queue, so a restart does not undo what an operator has set.
+-- Declarations that a program sends once: those of producers, and of workers whose role is too low to repeat them. Only
+-- a change of the declaration changes the queue, so a restart does not undo what an operator has set.
 
 -- A missing queue is created with p_defaults and p_options. Otherwise, the options whose declaration has changed are
 -- applied, and one that has left it returns to its default. A null p_options keeps the declaration.
 --
--- The libraries of 0.2.0 cannot name the options in c_newer, so one of those leaves only if p_defaults names it.
 -- Once workers repeat their declarations, their defaults stay, and so does a structural option that p_options omits.
 -- Their next repetition undoes the other changes. Encryption stays if it is omitted, or if those workers declared it.
 --
@@ -13,7 +12,6 @@ CREATE OR REPLACE FUNCTION queen.declare_queue_v1(p_tenant uuid, p_name text, p_
 RETURNS jsonb
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
-    c_newer     CONSTANT text[] := '{weights,rateWindow,partitionRateWindow}';
     c_encrypted CONSTANT jsonb := '{"encryptionEnabled": true}';
     v_queue     queen.queues;
     v_declared  queen.queue_declarations;
@@ -28,8 +26,7 @@ BEGIN
     v_declared := queen._declaration(p_tenant, p_name);
     v_stream := queen._stream_defaults(v_queue, v_declared);
     v_before := coalesce(v_declared.options, '{}');
-    p_options := queen._only_options(v_before, c_newer) - queen._option_names(p_defaults)
-                 || queen._only_options(v_declared.live, queen._structural_options())
+    p_options := queen._only_options(v_declared.live, queen._structural_options())
                  || queen._only_options(v_before, '{encryptionEnabled}')
                  || coalesce(p_options, v_before)
                  || CASE WHEN v_declared.live @> c_encrypted THEN c_encrypted ELSE '{}' END;

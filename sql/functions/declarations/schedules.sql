@@ -7,10 +7,10 @@
 --   unowned  it is a library's schedule in one of p_queues, and has no owner
 --
 -- It waits for no lock. A timer that is firing is recorded by the next call.
-CREATE OR REPLACE FUNCTION queen.declare_timers_v1(
+CREATE OR REPLACE FUNCTION queen._keep_timers(
     p_tenant uuid, p_owner text, p_timers queen.timer_name[], p_stale_ms bigint, p_queues text[])
 RETURNS TABLE (kind text, queue text, key text)
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
+LANGUAGE plpgsql AS $$
 DECLARE
     v_now timestamptz := queen._clock();
 BEGIN
@@ -84,8 +84,8 @@ BEGIN
     RETURN CASE WHEN v_stored IS NULL THEN 'missing' END;
 END $$;
 
--- declare_timers_v1 for timers that have versions, which p_retention_ms says. p_owner may then be empty. It returns the
--- kinds of _repeat_schedule too, and:
+-- Declares an application's timers. With p_retention_ms they have versions, and p_owner may be empty. It returns the
+-- kinds of _keep_timers and _repeat_schedule, and:
 --
 --   foreign     the timer has another owner and p_may_take is false; nothing has changed
 --   staleQueue  the owner has options in this queue that nobody has declared for p_stale_ms
@@ -109,7 +109,7 @@ BEGIN
     IF FOUND THEN
         RETURN;
     ELSIF p_retention_ms IS NULL THEN
-        RETURN QUERY SELECT * FROM queen.declare_timers_v1(p_tenant, p_owner, v_names, p_stale_ms, p_queues);
+        RETURN QUERY SELECT * FROM queen._keep_timers(p_tenant, p_owner, v_names, p_stale_ms, p_queues);
         RETURN;
     END IF;
 
@@ -124,7 +124,7 @@ BEGIN
     PERFORM queen._see_worker(v_app) WHERE p_owner <> '';
     RETURN QUERY SELECT r.kind, n.queue, n.key
     FROM unnest(p_timers) n, queen._repeat_schedule(v_app, n, p_retention_ms) AS r (kind) WHERE r.kind IS NOT NULL;
-    FOR v_row IN SELECT * FROM queen.declare_timers_v1(p_tenant, p_owner, v_names, p_stale_ms, p_queues) d
+    FOR v_row IN SELECT * FROM queen._keep_timers(p_tenant, p_owner, v_names, p_stale_ms, p_queues) d
                  WHERE d.kind <> 'missing'
     LOOP
         UPDATE queen.declared_versions v SET owns = NULL  -- a restart of an old worker must not bring it back

@@ -76,7 +76,7 @@ $$;
 CREATE OR REPLACE FUNCTION queen._waiting_detail(v queen.declared_versions) RETURNS text
 LANGUAGE sql STABLE AS $$
     SELECT format('this older version waits until the workers with newer code have stopped, or have been silent for '
-                  '%s s (see `queenctl workers`; different programs need different App names)',
+                  '%s s (see `queenctl workers list`; different programs need different App names)',
                   trim_scale(extract(epoch FROM v.retention)))
 $$;
 

@@ -16,7 +16,7 @@ LANGUAGE sql STABLE AS $$
                            THEN format('%s is still %s but now follows the code', b.key, queen._shown_value(b.value))
                            ELSE format('%s was %s and is now %s', b.key, queen._shown_value(b.value),
                                        queen._shown_value(s.stored -> b.key)) END, ', ' ORDER BY b.key)
-           || format('; to keep the earlier values, run `queenctl configure %s %s --merge`',
+           || format('; to keep the earlier values, run `queenctl queues configure %s %s`',
                      queen._shell_word(q.name),
                      string_agg(queen._option_argument(b.key, b.value), ' ' ORDER BY b.key))
     FROM jsonb_each(p_before) b, queen._stored_values(q) AS s (stored)

@@ -73,7 +73,7 @@ LANGUAGE sql STABLE AS $$
         d.options)))
 $$;
 
--- Makes p_layer the declared layer, and gives the queue the resulting values. That also undoes what a worker of 0.2.0
+-- Makes p_layer the declared layer, and gives the queue the resulting values. That also undoes what a producer
 -- has declared meanwhile. p_needed has defaults that apply too, unless a higher layer names them. Each of
 -- p_fresh that is in the layer ends an operator's value.
 --

@@ -4,7 +4,8 @@
 -- They are public API: their names, arguments and SQLSTATEs are documented, and a changed signature
 -- would drop the grants. They run as their owner, so a caller needs no access to any table. They
 -- take no row lock, and work at every isolation level.
--- Errors: 22023 for invalid input, 55000 for an encrypted queue, 55006 while the tenant is frozen.
+-- Errors: 22023 for invalid input or a job id that its queue cannot track, 55000 for an encrypted queue,
+-- 55006 while the tenant is frozen.
 
 -- Why a message is invalid, or null. The rules for names are those of core/model/names.hpp. The
 -- planner inlines this function.
@@ -116,7 +117,7 @@ CREATE OR REPLACE FUNCTION queen._is_duration(p_value jsonb) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT p_value BETWEEN '0' AND '999999999999' $$;
 
 -- Why the job options of an item are invalid, or null. core/http/messaging/job_options.cpp has the same rules, but a
--- function cannot warn its caller, so this one rejects what that one ignores.
+-- function cannot warn its caller, so this one also rejects what that one ignores.
 CREATE OR REPLACE FUNCTION queen._job_fields_error(p_item jsonb) RETURNS text
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
@@ -141,6 +142,25 @@ BEGIN
         WHEN v ->> 'deliverAt' !~ '^(19[7-9]|2[0-1][0-9])[0-9]-[0-9]{2}-[0-9]{2}[T ][0-9:.]+(Z|[+-][0-9:]+)$'
              OR NOT queen._is_time(v ->> 'deliverAt')
             THEN 'deliverAt must be a time with a UTC offset, such as 2030-01-31T09:00:00Z' END;
+END $$;
+
+-- Raises an error if an item relies on a job id that its queue would ignore. JobQueues in
+-- core/http/messaging/job_reader.hpp has the same rule.
+CREATE OR REPLACE FUNCTION queen._require_tracking(p_tenant uuid, p_items jsonb) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_queue text;
+BEGIN
+    SELECT q.name INTO v_queue FROM queen.queues q
+    WHERE q.tenant_id = p_tenant AND q.ack_mode = 'cumulative' AND q.name = ANY (ARRAY(
+        SELECT DISTINCT i.queue FROM queen._enqueue_items(p_items) i
+        WHERE coalesce(i.item ->> 'jobId' NOT IN (coalesce(i.transaction_id, ''), coalesce(i.item ->> 'debounceKey', '')),
+                       i.item -> 'track' = 'true')));
+    IF FOUND THEN
+        RAISE invalid_parameter_value
+            USING MESSAGE = format('queue %s has cumulative acks, so it cannot track a job', v_queue),
+                  HINT = 'Give it ackMode individual or ordering none, or omit jobId and track.';
+    END IF;
 END $$;
 
 -- The headers of a message with the options that are carried in them; see core/model/headers.hpp.
@@ -189,6 +209,9 @@ BEGIN
     PERFORM queen._reject_encrypted(q.name) FROM queen.queues q
     WHERE q.tenant_id = tenant AND q.encryption_enabled
       AND q.name = ANY (ARRAY(SELECT DISTINCT i.queue FROM queen._enqueue_items(items) i));
+    IF items @? '$[*].jobId' OR items @? '$[*].track' THEN
+        PERFORM queen._require_tracking(tenant, items);
+    END IF;
     INSERT INTO queen.log_staged (created_at, tenant_id, queue, partition, transaction_id, headers, payload,
                                   priority, job_id, task, debounce_key, max_wait_ms, deliver_at)
     SELECT queen._clock(), tenant, i.queue, i.partition, i.transaction_id,

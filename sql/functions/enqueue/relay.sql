@@ -75,6 +75,8 @@ CREATE OR REPLACE FUNCTION queen.log_staged_schedule_v2(
 RETURNS SETOF queen.timer_result
 LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '100ms' AS $$
 BEGIN
+    PERFORM queen._provision_queues(array_agg(p_tenant), array_agg(o.queue), false, array_agg(true))
+    FROM unnest(p_operations) o WHERE o.job_id IS NOT NULL HAVING count(*) > 0;
     FOR i IN 1..cardinality(p_ids) LOOP
         DELETE FROM queen.log_staged s
         WHERE s.id = (SELECT l.id FROM queen.log_staged l WHERE l.id = p_ids[i] FOR UPDATE SKIP LOCKED);

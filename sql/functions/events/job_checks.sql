@@ -1,4 +1,4 @@
--- Requests the checks of functions/steps/checks.sql.
+-- Requests the checks of functions/workflows/checks.sql.
 
 -- The checks that one transaction asks for share a row.
 CREATE OR REPLACE FUNCTION queen._ask_for_check(p_qid uuid, p_uid uuid, p_cleanup boolean) RETURNS void

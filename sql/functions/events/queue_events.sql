@@ -21,8 +21,11 @@ BEGIN
     END IF;
 END $$;
 
-CREATE OR REPLACE FUNCTION queen.note_events_v1(p_events queen.queue_event[]) RETURNS void
+-- p_errors has a text for each event, which is empty for most kinds.
+CREATE OR REPLACE FUNCTION queen.note_events_v2(p_events queen.queue_event[], p_errors text[]) RETURNS void
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    v_new record;
 BEGIN
     PERFORM queen._note_event(q.id, e.kind, e.consumer_group)
     FROM unnest(p_events) e,
@@ -32,15 +35,6 @@ BEGIN
         SELECT l.ctid FROM unnest(p_events) e, queen.queue_events l
         WHERE e.kind = 'unknown_task' AND l.queue_id = (queen._queue(e.tenant, e.queue)).id AND l.kind = e.kind
           AND l.at < queen._clock() - interval '1 hour' FOR UPDATE OF l SKIP LOCKED));
-END $$;
-
--- p_errors has a text for each event, which is empty for most kinds.
-CREATE OR REPLACE FUNCTION queen.note_events_v2(p_events queen.queue_event[], p_errors text[]) RETURNS void
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
-DECLARE
-    v_new record;
-BEGIN
-    PERFORM queen.note_events_v1(p_events);
     FOR v_new IN SELECT * FROM unnest(p_events, p_errors) AS n (tenant, queue, kind, subject, error) WHERE n.error <> ''
     LOOP
         UPDATE queen.queue_events e SET error = v_new.error

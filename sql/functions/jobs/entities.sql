@@ -1,5 +1,5 @@
 -- What outlasts a run of a job. An entity is a job whose id has had a start call: its unread messages, message ids and
--- output pass to the next job with that id. functions/steps/entities.sql starts those jobs.
+-- output pass to the next job with that id. functions/workflows/entities.sql starts those jobs.
 --
 -- A row of `mailboxes` has the latest start call, and the ids of the messages that earlier runs have read. A job that
 -- has only continued has one for those ids. Whoever writes it holds the lock of the job, except for a purge.

@@ -1,4 +1,4 @@
--- The state of a tracked job's failure hook. functions/steps/compensation.sql starts the hook.
+-- The state of a tracked job's failure hook. functions/workflows/compensation.sql starts the hook.
 
 CREATE OR REPLACE FUNCTION queen._ending_of(j queen.jobs) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$

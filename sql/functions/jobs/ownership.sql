@@ -1,6 +1,6 @@
 -- Whether a job that has been stopped may run again.
 --
--- `undone` is the one fact: a hook sets it on its job, and a stop (functions/steps/stopping.sql) on each descendant. A
+-- `undone` is the one fact: a hook sets it on its job, and a stop (functions/workflows/stopping.sql) on each descendant. A
 -- claim never delivers such a job, so no seek revives it. Every retry and replay asks _replay_obstacle, after it has
 -- locked the dead letter, and whoever sets the fact locks the job's dead letters too.
 --

@@ -1,4 +1,4 @@
--- What the records of a job say about it. functions/steps/records.sql describes them, and that folder writes them.
+-- What the records of a job say about it. functions/workflows/records.sql describes them, and that folder writes them.
 
 CREATE OR REPLACE FUNCTION queen._step(p_run uuid, p_name text) RETURNS SETOF queen.job_steps
 LANGUAGE sql STABLE AS $$ SELECT * FROM queen.job_steps s WHERE s.run_id = p_run AND s.name = p_name COLLATE "C" $$;

@@ -4,7 +4,7 @@
 -- lock instead. These locks come last in the lock order. The time is read and versions are drawn
 -- only after they are granted, so a key's versions increase in commit order.
 
--- The kill switch. It is separate from read_switches_v1, whose result type older brokers rely on.
+-- The kill switch. It is separate from read_switches_v1, whose result type a rolling upgrade must not change.
 CREATE OR REPLACE FUNCTION queen.kv_enabled_v1() RETURNS boolean
 LANGUAGE sql STABLE AS $$
     SELECT NOT EXISTS (SELECT FROM queen.system_state s
@@ -277,11 +277,11 @@ BEGIN
                         CASE WHEN v_truncated THEN to_json(v_last) ELSE 'null' END);
 END $$;
 
--- Runs an array of operations, as core/store/kv/kv_codec.cpp encodes them. Returns one JSON object
+-- Runs an array of operations, as core/broker/kv/kv_arguments.cpp encodes them. Returns one JSON object
 -- per operation in input order, or null for a null array.
--- A failed required condition raises QKV00 with DETAIL {index, reason, version, value}. The value is
--- in hex because the broker normalizes the white space of error messages.
-CREATE OR REPLACE FUNCTION queen.kv_apply_v1(p_tenant uuid, p_ops jsonb) RETURNS text[]
+-- A failed required condition raises QKV00 with DETAIL {index, reason, version}. The key's value is in the field
+-- COLUMN, which PostgreSQL never logs. It is in hex because the broker normalizes the white space of errors.
+CREATE OR REPLACE FUNCTION queen.kv_apply_v2(p_tenant uuid, p_ops jsonb) RETURNS text[]
 LANGUAGE plpgsql STRICT SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_results text[] := array_fill(''::text, ARRAY[jsonb_array_length(p_ops)]);
@@ -319,8 +319,8 @@ BEGIN
             IF v_write.o_reason IS NOT NULL AND (v_op -> 'required')::boolean THEN
                 RAISE EXCEPTION 'QKV: a required condition failed'
                     USING ERRCODE = 'QKV00', DETAIL = json_build_object(
-                        'index', v_n - 1, 'reason', v_write.o_reason, 'version', v_write.o_version,
-                        'value', encode(convert_to(v_write.o_value, 'UTF8'), 'hex'));
+                        'index', v_n - 1, 'reason', v_write.o_reason, 'version', v_write.o_version),
+                          COLUMN = coalesce(encode(convert_to(v_write.o_value, 'UTF8'), 'hex'), '');
             END IF;
             v_members := format('"applied":%s%s,"key":%s%s,"version":%s',
                                 to_json(v_write.o_reason IS NULL),

@@ -132,9 +132,8 @@ $$;
 
 -- What an answer says of a partition: names, settings and cursors. Times as microseconds.
 -- `dropped` lists the dropped offsets from p_low to p_high, and each group's `unfinished` the rows of
--- _unfinished in that range. The defaults serve callers that an upgrade has not replaced yet.
-CREATE OR REPLACE FUNCTION queen._message_place(
-    p_pid uuid, p_now timestamptz, p_low bigint DEFAULT NULL, p_high bigint DEFAULT NULL)
+-- _unfinished in that range.
+CREATE OR REPLACE FUNCTION queen._message_place(p_pid uuid, p_now timestamptz, p_low bigint, p_high bigint)
 RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     SELECT jsonb_build_object(

@@ -52,7 +52,12 @@ BEGIN
                           WHERE l.tenant_id = p_tenant AND l.queue = p_queue AND l.timer_key = d.timer_key
                             AND l.created_at <= p_until AND (p_key IS NULL OR l."partition" = p_key)
                           FOR UPDATE) l LIMIT p_limit))
-        RETURNING t.timer_key, t.job_id)
+        RETURNING t.timer_key, t.job_id),
+    freed AS (
+        DELETE FROM queen.log_timer_keys k WHERE k.ctid = ANY (ARRAY(
+            SELECT l.ctid FROM gone g, LATERAL (
+                SELECT l.ctid FROM queen.log_timer_keys l
+                WHERE l.tenant_id = p_tenant AND l.queue = p_queue AND l.timer_key = g.timer_key OFFSET 0) l)))
     SELECT count(*) INTO v_count  -- a push with the ids of a job that has not ended would continue it
     FROM gone g, queen._end_scheduled_job(p_tenant, p_queue, g.timer_key, g.job_id, 'removed');
     RETURN v_count;

@@ -19,6 +19,7 @@ DECLARE
     v_tenants    uuid[];
     v_queues     text[];
     v_partitions text[];
+    v_tracked    boolean[];
 BEGIN
     FOR i IN 1..cardinality(p_segments) LOOP
         v_ids[i] := CASE WHEN NOT p_wait THEN (p_segments[i]).range_partition END;
@@ -33,10 +34,12 @@ BEGIN
     END LOOP;
     v_ids := queen._partition_ids(v_tenants, v_queues, v_partitions, v_ids);
     IF array_position(v_ids, NULL) IS NOT NULL THEN
+        v_tracked := ARRAY(SELECT EXISTS (SELECT FROM unnest((p_segments[n]).jobs) f WHERE f.job_id IS NOT NULL)
+                           FROM generate_subscripts(p_segments, 1) n);
         IF p_wait THEN
-            PERFORM queen._provision(v_tenants, v_queues, v_partitions);
+            PERFORM queen._provision(v_tenants, v_queues, v_partitions, true, v_tracked);
         ELSE
-            PERFORM queen._try_provision(v_tenants, v_queues, v_partitions);
+            PERFORM queen._try_provision(v_tenants, v_queues, v_partitions, v_tracked);
         END IF;
         v_ids := queen._partition_ids(v_tenants, v_queues, v_partitions, v_ids);
     END IF;

@@ -47,39 +47,3 @@ BEGIN
             octet_length(p_hashes) USING ERRCODE = '22023';
     END IF;
 END $$;
-
--- Replaces a stored segment with a bundle of the same messages. Offsets and timestamps stay the
--- same, so leases and cursors are not affected. Returns false if the segment has changed or is gone.
-CREATE OR REPLACE FUNCTION queen.log_split_segment_v1(
-    p_pid uuid, p_base bigint, p_end bigint, p_at timestamptz, p_bundle bytea)
-RETURNS boolean
-LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '1s' AS $$
-DECLARE
-    v_size   bigint;
-    v_since  timestamptz;
-    v_hashes bytea;
-    v_stored record;
-BEGIN
-    PERFORM FROM queen.log_partitions p WHERE p.id = p_pid FOR NO KEY UPDATE;
-    IF NOT FOUND THEN
-        RETURN false;
-    END IF;
-    DELETE FROM queen.log_segments s
-    WHERE s.partition_id = p_pid AND s.base_offset = p_base AND s.end_offset = p_end
-      AND s.created_at = p_at AND s.only_group IS NULL
-    RETURNING octet_length(s.blob), s.distinct_since, substring(s.hashes FROM 1)
-    INTO v_size, v_since, v_hashes;
-    IF NOT FOUND THEN
-        RETURN false;
-    END IF;
-    IF v_hashes IS NULL THEN
-        DELETE FROM queen.log_txns t WHERE t.partition_id = p_pid AND t.base_offset = p_base
-        RETURNING substring(t.hashes FROM 1) INTO STRICT v_hashes;
-    END IF;
-    v_stored := queen._store_bundle(p_pid, p_base, p_at, v_since, v_hashes, p_bundle);
-    UPDATE queen.log_partitions p SET
-        segment_count = p.segment_count + v_stored.o_segments - 1,
-        stored_bytes = p.stored_bytes + v_stored.o_bytes - v_size
-    WHERE p.id = p_pid;
-    RETURN true;
-END $$;

@@ -16,9 +16,9 @@ LANGUAGE sql IMMUTABLE ROWS 40 AS $$
     ('priority', 'integer', '0', -2147483648, 2147483647, false, 3),
     ('leaseTime', 'integer', '300', 1, 2147483647, false, 4),
     ('retryLimit', 'integer', '3', 0, 2147483647, false, 5),
-    ('retryDelay', 'integer', '1000', 0, 2147483647, false, 6),
+    ('retryDelay', 'integer', '0', 0, 2147483647, false, 6),
     ('maxSize', 'integer', '0', 0, 2147483647, false, 7),
-    ('ttl', 'integer', '3600', 0, 2147483647, false, 8),
+    ('ttl', 'integer', '0', 0, 2147483647, false, 8),
     ('deadLetterQueue', 'boolean', 'true', NULL, NULL, false, 9),
     ('dlqAfterMaxRetries', 'boolean', 'true', NULL, NULL, false, 10),
     ('delayedProcessing', 'integer', '0', 0, 2147483647, false, 11),
@@ -56,10 +56,15 @@ LANGUAGE sql IMMUTABLE ROWS 40 AS $$
     ('alertAfterSeconds', 'integer', '0', 0, 2147483647, false, 43)
 $$;
 
--- Released clients know the options up to this position. A call that does not name a later one keeps
--- its value, in either mode.
-CREATE OR REPLACE FUNCTION queen._last_replaced_option() RETURNS integer
-LANGUAGE sql IMMUTABLE AS $$ SELECT 21 $$;
+-- Whether a replace resets an option that it does not name. Queen MQ's clients know only the first 21.
+CREATE OR REPLACE FUNCTION queen._is_replaced(p_option text, p_ord integer) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_ord <= 21 AND p_option <> 'encryptionEnabled' $$;
+
+-- The delay before the first retry, in milliseconds. By default there is none, unless a backoff needs one to multiply.
+CREATE OR REPLACE FUNCTION queen._first_retry_delay(p_queue queen.queues) RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT coalesce(p_queue.retry_delay, CASE WHEN p_queue.retry_backoff = 1 THEN 0 ELSE 1000 END)
+$$;
 
 CREATE OR REPLACE FUNCTION queen._window_name(p_sliding boolean) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN p_sliding THEN 'sliding' ELSE 'bucket' END $$;
@@ -70,8 +75,8 @@ LANGUAGE sql STABLE AS $$
     SELECT jsonb_build_object(
         'namespace', coalesce(p_queue.namespace, ''), 'task', coalesce(p_queue.task, ''),
         'priority', p_queue.priority, 'leaseTime', p_queue.lease_time,
-        'retryLimit', p_queue.retry_limit, 'retryDelay', coalesce(p_queue.retry_delay, 1000),
-        'maxSize', p_queue.max_queue_size, 'ttl', coalesce(p_queue.ttl, 3600),
+        'retryLimit', p_queue.retry_limit, 'retryDelay', queen._first_retry_delay(p_queue),
+        'maxSize', p_queue.max_queue_size, 'ttl', coalesce(p_queue.ttl, 0),
         'deadLetterQueue', p_queue.dead_letter_queue,
         'dlqAfterMaxRetries', p_queue.dlq_after_max_retries,
         'delayedProcessing', p_queue.delayed_processing, 'windowBuffer', p_queue.window_buffer,
@@ -99,11 +104,10 @@ LANGUAGE sql STABLE AS $$
         'alertAfterSeconds', p_queue.alert_after_seconds)
 $$;
 
--- The options whose reported default does not apply, because nobody has set them.
+-- `unsetOptions`. The libraries give a consumer a backoff of their own unless its queue has chosen a delay, even 0.
 CREATE OR REPLACE FUNCTION queen._unset_options(p_queue queen.queues) RETURNS text[]
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT array_remove(ARRAY[CASE WHEN p_queue.retry_delay IS NULL THEN 'retryDelay' END,
-                              CASE WHEN p_queue.ttl IS NULL THEN 'ttl' END], NULL)
+    SELECT CASE WHEN p_queue.retry_delay IS NULL THEN ARRAY['retryDelay'] ELSE '{}' END
 $$;
 
 -- The options that are stored and returned but have no effect. docs/internals/decisions.md says why.
@@ -188,7 +192,7 @@ $$;
 CREATE OR REPLACE FUNCTION queen._assigned_options(p_given jsonb, p_mode text) RETURNS text[]
 LANGUAGE sql IMMUTABLE AS $$
     SELECT ARRAY(SELECT o.option FROM queen._queue_options() o
-                 WHERE p_given ? o.option OR p_mode = 'replace' AND o.ord <= queen._last_replaced_option())
+                 WHERE p_given ? o.option OR p_mode = 'replace' AND queen._is_replaced(o.option, o.ord))
 $$;
 
 -- Creates a queue or sets its options, including its labels. It creates no partition. An omitted
@@ -282,7 +286,7 @@ BEGIN
     CROSS JOIN LATERAL (
         SELECT CASE WHEN v_given ? o.option
                     THEN coalesce(nullif(v_given -> o.option, 'null'), o.fallback)
-                    WHEN v_mode = 'merge' OR o.ord > queen._last_replaced_option()
+                    WHEN v_mode = 'merge' OR NOT queen._is_replaced(o.option, o.ord)
                     THEN coalesce(v_is -> o.option, o.fallback)
                     ELSE o.fallback END AS json) j
     CROSS JOIN LATERAL (SELECT j.json AS json, j.json #>> '{}' AS value) n;
@@ -310,8 +314,7 @@ BEGIN
                            THEN (v_opt ->> 'retryDelay')::numeric
                            WHEN v_mode = 'merge' AND NOT v_given ? 'retryDelay'
                            THEN q.retry_delay END,
-        ttl = CASE WHEN v_given -> 'ttl' <> 'null' THEN (v_opt ->> 'ttl')::numeric
-                   WHEN v_mode = 'merge' AND NOT v_given ? 'ttl' THEN q.ttl END,
+        ttl = nullif((v_opt ->> 'ttl')::numeric, 0),
         max_queue_size = (v_opt ->> 'maxSize')::numeric,
         dead_letter_queue = (v_opt ->> 'deadLetterQueue')::boolean,
         dlq_after_max_retries = (v_opt ->> 'dlqAfterMaxRetries')::boolean,
@@ -321,6 +324,7 @@ BEGIN
         completed_retention_seconds = (v_opt ->> 'completedRetentionSeconds')::numeric,
         retention_enabled = (v_opt ->> 'retentionEnabled')::boolean,
         encryption_enabled = (v_opt ->> 'encryptionEnabled')::boolean,
+        has_ciphertext = q.has_ciphertext OR (v_opt ->> 'encryptionEnabled')::boolean,
         max_wait_time_seconds = (v_opt ->> 'maxWaitTimeSeconds')::numeric,
         min_pop_wait_time = (v_opt ->> 'minPopWaitTime')::numeric,
         dedup_window_seconds = (v_opt ->> 'dedupWindowSeconds')::numeric,
@@ -406,7 +410,8 @@ BEGIN
 END $$;
 
 -- The queue to which a queue's exhausted messages move, or null if they become dead letters. A missing one is
--- created in the mode of its source. The target of a queue that another protocol manages was deleted on purpose.
+-- created with the mode and the encryption of its source. The target of a queue that another protocol manages was
+-- deleted on purpose.
 CREATE OR REPLACE FUNCTION queen.open_redrive_queue_v1(p_tenant uuid, p_queue text) RETURNS text
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
@@ -416,17 +421,21 @@ BEGIN
     WHERE q.tenant_id = p_tenant AND q.name = p_queue AND q.redrive_queue <> '';
     IF NOT FOUND OR EXISTS (SELECT queen._kept_deleted(p_tenant, ARRAY[v_source.redrive_queue])) THEN
         RETURN NULL;
-    ELSIF queen._queue_ids(p_tenant, v_source.redrive_queue) <> '{}' THEN
-        RETURN v_source.redrive_queue;
-    ELSIF EXISTS (SELECT FROM queen.queue_metadata m WHERE m.queue_id = v_source.id) THEN
-        RETURN NULL;
+    ELSIF queen._queue_ids(p_tenant, v_source.redrive_queue) = '{}' THEN
+        IF EXISTS (SELECT FROM queen.queue_metadata m WHERE m.queue_id = v_source.id) THEN
+            RETURN NULL;
+        END IF;
+        PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, v_source.redrive_queue));
+        INSERT INTO queen.queues (tenant_id, name, namespace, task, ack_mode, ordering, encryption_enabled)
+        SELECT p_tenant, v_source.redrive_queue, l.namespace, l.task, v_source.ack_mode, v_source.ordering,
+               v_source.encryption_enabled
+        FROM queen._labels(v_source.redrive_queue) l
+        ON CONFLICT (tenant_id, name) DO NOTHING;
+        PERFORM queen._restore_declared(p_tenant, ARRAY[v_source.redrive_queue]) WHERE FOUND;
     END IF;
-    PERFORM pg_advisory_xact_lock(queen._queue_lock(p_tenant, v_source.redrive_queue));
-    INSERT INTO queen.queues (tenant_id, name, namespace, task, ack_mode, ordering)
-    SELECT p_tenant, v_source.redrive_queue, l.namespace, l.task, v_source.ack_mode, v_source.ordering
-    FROM queen._labels(v_source.redrive_queue) l
-    ON CONFLICT (tenant_id, name) DO NOTHING;
-    PERFORM queen._restore_declared(p_tenant, ARRAY[v_source.redrive_queue]) WHERE FOUND;
+    UPDATE queen.queues q SET has_ciphertext = true
+    WHERE v_source.has_ciphertext AND q.tenant_id = p_tenant AND q.name = v_source.redrive_queue
+      AND NOT q.has_ciphertext;
     RETURN v_source.redrive_queue;
 END $$;
 

@@ -47,9 +47,9 @@ END $$;
 
 -- Creates the named queues that do not exist. Without p_wait, it leaves out those that another
 -- transaction may be creating, those that are kept deleted, and those of a frozen tenant. A queue that was
--- declared gets its declared options.
+-- declared gets its declared options. p_tracked marks the queues that get a tracked job, and so need individual acks.
 CREATE OR REPLACE FUNCTION queen._provision_queues(
-    p_tenants uuid[], p_queues text[], p_wait boolean DEFAULT true)
+    p_tenants uuid[], p_queues text[], p_wait boolean DEFAULT true, p_tracked boolean[] DEFAULT NULL)
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -57,8 +57,9 @@ DECLARE
     v_names text[];
 BEGIN
     FOR v_new IN
-        SELECT w.tenant, array_agg(w.queue) AS names
-        FROM (SELECT DISTINCT * FROM unnest(p_tenants, p_queues) AS u (tenant, queue)) w
+        SELECT w.tenant, array_agg(w.queue) AS names, array_agg(w.queue) FILTER (WHERE w.tracked) AS tracked
+        FROM (SELECT u.tenant, u.queue, bool_or(u.tracked) AS tracked
+              FROM unnest(p_tenants, p_queues, p_tracked) AS u (tenant, queue, tracked) GROUP BY 1, 2) w
         WHERE NOT EXISTS (SELECT 1 FROM queen.queues q
                           WHERE q.tenant_id = w.tenant AND q.name = w.queue OFFSET 0)
         GROUP BY w.tenant ORDER BY w.tenant
@@ -73,8 +74,9 @@ BEGIN
         END IF;
         v_names := ARRAY(SELECT unnest(v_names) EXCEPT SELECT queen._kept_deleted(v_new.tenant, v_names));
         WITH created AS (
-            INSERT INTO queen.queues (tenant_id, name, namespace, task, implicit)
-            SELECT v_new.tenant, w.queue, l.namespace, l.task, true
+            INSERT INTO queen.queues (tenant_id, name, namespace, task, implicit, ack_mode)
+            SELECT v_new.tenant, w.queue, l.namespace, l.task, true,
+                   CASE WHEN w.queue = ANY (v_new.tracked) THEN 'individual' ELSE 'cumulative' END
             FROM unnest(v_names) AS w (queue), queen._labels(w.queue) l
             WHERE NOT EXISTS (SELECT 1 FROM queen.queues q
                               WHERE q.tenant_id = v_new.tenant AND q.name = w.queue OFFSET 0)
@@ -89,7 +91,8 @@ END $$;
 -- keys, so that two callers cannot deadlock. Without p_wait, it leaves out the partitions of queues
 -- that are being created or deleted.
 CREATE OR REPLACE FUNCTION queen._provision(
-    p_tenants uuid[], p_queues text[], p_partitions text[], p_wait boolean DEFAULT true)
+    p_tenants uuid[], p_queues text[], p_partitions text[], p_wait boolean DEFAULT true,
+    p_tracked boolean[] DEFAULT NULL)
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -102,7 +105,7 @@ BEGIN
                WHERE (w.tenant IS NOT NULL AND w.queue <> '' AND w.part <> '') IS NOT TRUE) THEN
         RAISE EXCEPTION 'QMULTI: empty tenant, queue or partition name' USING ERRCODE = '22023';
     END IF;
-    PERFORM queen._provision_queues(p_tenants, p_queues, p_wait);
+    PERFORM queen._provision_queues(p_tenants, p_queues, p_wait, p_tracked);
     INSERT INTO queen.log_partitions (queue_id, name, last_write_at)
     SELECT q.id, w.part, queen._clock()
     FROM unnest(p_tenants, p_queues, p_partitions, v_ids) AS w (tenant, queue, part, id),
@@ -117,13 +120,27 @@ END $$;
 -- _provision for a statement that tenants share. The one wait that cannot be skipped is for another
 -- transaction's insert of the same partition. After a short time, this call then creates nothing.
 CREATE OR REPLACE FUNCTION queen._try_provision(
-    p_tenants uuid[], p_queues text[], p_partitions text[])
+    p_tenants uuid[], p_queues text[], p_partitions text[], p_tracked boolean[] DEFAULT NULL)
 RETURNS void
 LANGUAGE plpgsql SET lock_timeout = '10ms' AS $$
 BEGIN
-    PERFORM queen._provision(p_tenants, p_queues, p_partitions, false);
+    PERFORM queen._provision(p_tenants, p_queues, p_partitions, false, p_tracked);
 EXCEPTION WHEN lock_not_available THEN
     RETURN;
+END $$;
+
+-- What a queue does with job options: 0 nothing, 1 tracks jobs, 2 also has priorities. With p_create, a missing queue
+-- is created so that it tracks jobs. Otherwise its result is null.
+CREATE OR REPLACE FUNCTION queen.job_queue_mode_v1(p_tenant uuid, p_queue text, p_create boolean) RETURNS integer
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+    q queen.queues := queen._queue(p_tenant, p_queue);
+BEGIN
+    IF q.id IS NULL AND p_create THEN
+        PERFORM queen._provision_queues(ARRAY[p_tenant], ARRAY[p_queue], true, ARRAY[true]);
+        q := queen._queue(p_tenant, p_queue);
+    END IF;
+    RETURN (q.ack_mode = 'individual')::integer + (q.ordering = 'none')::integer;
 END $$;
 
 -- Gives queues that were just created the options that they were declared with before their deletion.

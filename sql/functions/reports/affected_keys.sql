@@ -48,7 +48,7 @@ BEGIN
                 THEN ' Others may be waiting for a limit.' ELSE '' END;
 END $$;
 
--- Names the candidate source that withholds a group's messages. A broker of 0.5.0 does not report it.
+-- Names the candidate source that withholds a group's messages.
 CREATE OR REPLACE FUNCTION queen._throttling_source(p_qid uuid, p_group text) RETURNS text
 LANGUAGE plpgsql STABLE AS $$
 BEGIN

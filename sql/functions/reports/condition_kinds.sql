@@ -55,7 +55,7 @@ LANGUAGE sql IMMUTABLE AS $$
                                               'serves alone.',
      'Remove the split. To try again, load the corrected plugin under another name, and make that arm b.'),
     ('declaration_failed', true, NULL, 'The queue does not have the options that a worker declares.',
-     'Correct the code or the worker''s role, or set the values with queenctl configure.'),
+     'Correct the code or the worker''s role, or set the values with queenctl queues configure.'),
     ('declaration_conflict', true, NULL, 'Two applications declare different values, so the stored one stays.',
      'Declare the option in only one of them.'),
     ('declaration_waiting', false, NULL, 'A worker declares options or a schedule that newer code has replaced.',

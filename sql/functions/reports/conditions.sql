@@ -1,7 +1,7 @@
 -- The reasons for which a queue's messages wait, are rejected or leave it unprocessed.
 --
 -- They are derived from the cached statistics, a few lookups by key, and events: things that only a broker or
--- a retention step sees happen. The metrics can therefore cover every queue. functions/progress finds the work that
+-- a retention step sees happen. The metrics can therefore cover every queue. functions/conditions finds the work that
 -- stops for any other reason.
 
 -- The queues in which a slow or idle transaction has locked a partition or a cursor. Without such a
@@ -143,7 +143,7 @@ BEGIN
         FROM queen.queues q WHERE q.id = p_qid AND queen._compensation(queen._dead_letter_of(j)) = 'compensated'));
 END $$;
 
--- progress/levels.sql defines the outcomes. `since` is null where it would cost a lookup, which onsets.sql then makes.
+-- conditions/levels.sql defines the outcomes. `since` is null where it would cost a lookup, which onsets.sql then makes.
 CREATE OR REPLACE FUNCTION queen._current_conditions(p_qids uuid[], p_now timestamptz)
 RETURNS TABLE (queue_id uuid, reason text, outcome text, consumer_group text, messages bigint, at timestamptz,
                since timestamptz, detail text, task text, error_type text)

@@ -69,7 +69,7 @@ BEGIN
 END $$;
 
 -- An estimate of the same over 15 minutes, for the groups whose statistics show no failure. Those lack the expired
--- leases of a cumulative cursor, and the acks that a broker of 0.5.0 receives.
+-- leases of a cumulative cursor.
 --
 -- A group with a backlog has samples of its progress, which show what it has ended. Otherwise it counts as having
 -- ended as many messages as the average group, and at least the new ones.
@@ -162,12 +162,12 @@ LANGUAGE sql STABLE AS $$
           GROUP BY 1, 2 ORDER BY max(l.at) DESC, 1, 2 LIMIT p_limit) s
 $$;
 
--- check_progress_v1, and the unexpected losses that no broker has logged yet.
+-- Checks the groups for conditions, and returns the unexpected losses that no broker has logged yet.
 CREATE OR REPLACE FUNCTION queen.check_progress_v2()
 RETURNS TABLE (tenant text, queue text, consumer_group text, messages bigint)
 LANGUAGE plpgsql AS $$
 BEGIN
-    PERFORM queen.check_progress_v1();
+    PERFORM queen._check_groups();
     RETURN QUERY
     WITH fresh AS MATERIALIZED (SELECT l.* FROM queen.group_losses l WHERE l.unlogged > 0 FOR UPDATE SKIP LOCKED),
     logged AS (

@@ -1,11 +1,9 @@
 -- Reports on queues, their depth and sizes, namespaces and tasks. statistics/counts.sql defines their counts.
 
 -- The message counts of the contract. pending is net of processing; failed is not counted: what
--- failed is pending again, a dead letter or dropped. The default serves callers that an upgrade has
--- not replaced yet.
+-- failed is pending again, a dead letter or dropped.
 CREATE OR REPLACE FUNCTION queen._message_stats(
-    p_total numeric, p_backlog numeric, p_processing numeric, p_dead numeric, p_dead_kept numeric,
-    p_dropped numeric DEFAULT 0)
+    p_total numeric, p_backlog numeric, p_processing numeric, p_dead numeric, p_dead_kept numeric, p_dropped numeric)
 RETURNS jsonb
 LANGUAGE sql IMMUTABLE AS $$
     SELECT jsonb_build_object(

@@ -1,5 +1,5 @@
--- Deletes what has been kept for long enough: finished jobs, the keys of delayed messages, the names and
--- declarations of deleted queues, and dead letters. Nothing here waits for a lock.
+-- Deletes what has been kept for long enough: finished jobs, the keys of delayed messages, implied messages, the
+-- names and declarations of deleted queues, and dead letters. Nothing here waits for a lock.
 
 -- Visits up to p_limit jobs whose check_at has passed, and returns their number.
 CREATE OR REPLACE FUNCTION queen._forget_jobs(p_now timestamptz, p_limit integer) RETURNS integer
@@ -38,11 +38,15 @@ DECLARE
     v_now     timestamptz := queen._clock();
     v_jobs    integer := queen._forget_jobs(v_now, p_limit);
     v_keys    integer;
+    v_implied integer;
     v_letters integer;
 BEGIN
     DELETE FROM queen.log_timer_keys k WHERE k.ctid = ANY (ARRAY(
         SELECT e.ctid FROM queen.log_timer_keys e WHERE e.expires_at < v_now LIMIT p_limit FOR UPDATE SKIP LOCKED));
     GET DIAGNOSTICS v_keys = ROW_COUNT;
+    DELETE FROM queen.log_implied i WHERE i.ctid = ANY (ARRAY(
+        SELECT e.ctid FROM queen.log_implied e WHERE e.expires_at < v_now LIMIT p_limit FOR UPDATE SKIP LOCKED));
+    GET DIAGNOSTICS v_implied = ROW_COUNT;
     DELETE FROM queen.deleted_queues d WHERE d.ctid = ANY (ARRAY(
         SELECT e.ctid FROM queen.deleted_queues e WHERE e.until < v_now FOR UPDATE SKIP LOCKED));
     WITH forgotten AS (
@@ -66,7 +70,7 @@ BEGIN
                       LIMIT p_limit FOR UPDATE SKIP LOCKED) l
         WHERE q.dead_letter_retention_seconds > 0 LIMIT p_limit));
     GET DIAGNOSTICS v_letters = ROW_COUNT;
-    RETURN greatest(v_jobs, v_keys, v_letters) >= p_limit;
+    RETURN greatest(v_jobs, v_keys, v_implied, v_letters) >= p_limit;
 END $$;
 
 -- Whether a job's row is needed: its message or timer may still be delivered, or it has to stop its message, or to

@@ -77,7 +77,7 @@ LANGUAGE sql STABLE AS $$
                                AND coalesce(c.delivered_to, c.committed) < p.log_start OFFSET 0)
                 THEN false
                 ELSE coalesce((SELECT g.created_at < p_cutoff AND g.end_offset <= (
-                                          SELECT min(k.committed) FROM queen._group_positions(p_pid) k) IS TRUE
+                                          SELECT k.upto FROM queen._completed_to(p_pid, queen._clock()) k) IS TRUE
                                FROM queen.log_segments g
                                WHERE g.partition_id = p_pid AND g.base_offset >= p.log_start
                                ORDER BY g.base_offset LIMIT 1), true)

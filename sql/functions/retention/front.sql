@@ -50,6 +50,17 @@ BEGIN
             FROM queen._group_positions(p_pid) g);
 END $$;
 
+-- The last offset that completed_retention may remove, null when no group is known. It keeps the messages that a late
+-- nack can still make dead letters. The planner inlines this.
+CREATE OR REPLACE FUNCTION queen._completed_to(p_pid uuid, p_now timestamptz) RETURNS TABLE (upto bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT min(least(g.committed, (SELECT lower(i.offsets) - 1 FROM queen.log_implied i
+                                   WHERE i.partition_id = p_pid AND i.consumer_group = g.consumer_group
+                                     AND i.expires_at >= p_now
+                                   ORDER BY i.last_offset LIMIT 1)))
+    FROM queen._group_positions(p_pid) g
+$$;
+
 -- What may go from a partition: segments older than p_all_cutoff that end before p_keep, and segments older than
 -- p_completed_cutoff that end by p_upto. It stops at p_max_rows segments or p_max_bytes, but has at least one segment
 -- if one is due.

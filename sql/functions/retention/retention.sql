@@ -225,7 +225,7 @@ BEGIN
     PERFORM set_config('lock_timeout', queen._step_lock_timeout(), true);
     PERFORM 1 FROM queen.log_partitions p WHERE p.id = p_pid FOR UPDATE;
     IF p_completed_cutoff IS NOT NULL THEN
-        v_upto := queen._consumed_by_all(p_pid);
+        SELECT c.upto INTO v_upto FROM queen._completed_to(p_pid, v_now) c;
     END IF;
     SELECT p.queue_id, p.log_start, p.last_offset INTO v_part
     FROM queen.log_partitions p WHERE p.id = p_pid;
@@ -236,7 +236,7 @@ BEGIN
     END IF;
     IF p_all_cutoff IS NOT NULL THEN
         v_read := CASE WHEN p_history_type = 'purge' THEN v_part.last_offset
-                       ELSE coalesce(v_upto, queen._consumed_by_all(p_pid)) END;
+                       ELSE queen._consumed_by_all(p_pid) END;
         IF p_history_type = 'max_wait_time_eviction' THEN
             v_notified := (SELECT q FROM queen.queues q WHERE q.id = v_part.queue_id);
         END IF;
@@ -303,8 +303,7 @@ DECLARE
     v_locked uuid[] := queen._try_lock_partitions(p_pids);
     v_fronts queen.log_front[];
 BEGIN
-    v_fronts := ARRAY(SELECT f FROM unnest(v_locked) w (id),
-                           LATERAL (SELECT min(g.committed) AS upto FROM queen._group_positions(w.id) g) c,
+    v_fronts := ARRAY(SELECT f FROM unnest(v_locked) w (id), queen._completed_to(w.id, v_now) c,
                            queen._front(w.id, NULL, NULL, p_completed_cutoff, c.upto, v_rows, v_bytes, v_now) f);
     PERFORM queen._remove_fronts(v_fronts);
     PERFORM queen._record_removal(f.queue_id, 'completed_retention', sum(f.frames)::bigint)

@@ -29,7 +29,7 @@
 -- A report is slowest when every partition is behind and was written to recently. For 100,000 such
 -- partitions with two groups, on two cores with a warm cache, depth and lists take about half a
 -- second, the detail or a depth with a delay nearly one, and the overview one and a half.
--- Two of them at a time are the most that a broker asks for (broker/stats/figure_reads.hpp).
+-- Two of them at a time are the most that a broker asks for (broker/shared_reads.hpp).
 
 -- The group that does not count beside a queue's named groups: queue mode, or '' once that has consumed. To bound
 -- the cost, a pop is enough in a queue with many partitions.

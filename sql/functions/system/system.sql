@@ -93,7 +93,3 @@ BEGIN
                        WHERE o.told_at < v_now - interval '7 days' FOR UPDATE SKIP LOCKED);
     RETURN true;
 END $$;
-
--- What this schema supports beyond schema 7. Applications call it, so it needs no grant.
-CREATE OR REPLACE FUNCTION queen.features() RETURNS text[]
-LANGUAGE sql IMMUTABLE AS $$ SELECT '{workflows,limits,notices,workers,sagas}'::text[] $$;

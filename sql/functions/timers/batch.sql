@@ -42,6 +42,12 @@ BEGIN
            o.payload, o.payload_zstd, o.encrypted, nullif(o.producer, ''), v_now, v_now, nullif(o.priority, 0),
            o.job_id, o.task
     FROM unnest(p_operations) o ORDER BY o.key COLLATE "C";
+    -- This follows the insert, which has waited for a timer that was being appended.
+    IF EXISTS (SELECT FROM unnest(p_operations) o
+               WHERE CASE WHEN NOT o.deduplicate AND queen._may_be_resent(o.key, o.transaction_id, o.message_id)
+                          THEN queen._is_taken(p_tenant, o.queue, o.key, v_now) END) THEN
+        RAISE unique_violation;
+    END IF;
 
     RETURN ARRAY(SELECT ROW('scheduled', o.transaction_id, o.message_id, s.at,
                             date_part('epoch', s.at - v_now) * 1000000)::queen.timer_result

@@ -92,6 +92,7 @@ DECLARE
     v_rows     integer := coalesce(cardinality(p_row_segments), 0);
     v_held     tid[];      -- by row
     v_whole    boolean[];  -- by segment: all of its rows are held
+    v_fired    tid[];      -- the rows of those
     v_segments queen.segment_v2[];  -- the whole ones
     v_places   integer[];        -- and their positions
     v_resumed  integer[];        -- the positions of those that resume jobs
@@ -161,8 +162,11 @@ BEGIN
     v_resumed := ARRAY(SELECT r.seg FROM unnest(p_row_segments, v_held) AS r (seg, tid)
                        WHERE r.seg = ANY (v_resumed) GROUP BY 1
                        HAVING bool_and((SELECT t.resumes FROM queen.log_timers t WHERE t.ctid = r.tid) IS TRUE));
-    PERFORM queen._finish_timers(ARRAY(
-        SELECT r.tid FROM unnest(p_row_segments, v_held) AS r (seg, tid) WHERE v_whole[r.seg]));
+    v_fired := ARRAY(SELECT r.tid FROM unnest(p_row_segments, v_held) AS r (seg, tid) WHERE v_whole[r.seg]);
+    PERFORM queen._take_ids(array_agg(r.tid), queen._clock())
+    FROM unnest(p_row_segments, v_held, p_row_keys) AS r (seg, tid, key)
+    WHERE v_whole[r.seg] AND starts_with(r.key, 'delay:') HAVING count(*) > 0;
+    PERFORM queen._finish_timers(v_fired);
     PERFORM set_config('lock_timeout', v_timeout, true);
     PERFORM queen._allow_group_segments(s.tenant, s.queue)
     FROM (SELECT DISTINCT p_tenants[n] AS tenant, p_queues[n] AS queue FROM unnest(v_resumed) n ORDER BY 1, 2) s;

@@ -1,6 +1,5 @@
 -- Recurring timers. The transaction that fires an occurrence moves the timer's row to the next one,
--- so each occurrence fires once. Brokers only see ordinary timers, and those of earlier releases
--- fire them correctly too.
+-- so each occurrence fires once. Brokers only see ordinary timers.
 --
 -- A recurrence is {everyMs}, or {cron, timezone} with the expression as the broker parsed it:
 -- minutes, hours, days, months and weekdays as bit sets (Sunday is 0, and day 0 is the last of the month), and

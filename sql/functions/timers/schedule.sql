@@ -115,7 +115,9 @@ BEGIN
                                         CASE WHEN v_old.recurrence = p_op.recurrence THEN v_old.deliver_at END, v_now);
         v_txn := queen._occurrence_txn(v_txn, v_at);
     ELSIF (CASE WHEN p_op.deduplicate OR p_op.job_id IS NOT NULL OR v_latest IS NOT NULL
-                THEN NOT queen._admit_timer(p_tenant, p_op, v_at, v_firing) END) THEN
+                THEN NOT queen._admit_timer(p_tenant, p_op, v_at, v_firing)
+                WHEN NOT v_exists AND queen._may_be_resent(p_op.key, v_txn, p_op.message_id)
+                THEN queen._is_taken(p_tenant, p_op.queue, p_op.key, v_now) END) THEN
         RETURN ROW('duplicate', v_txn, NULL, NULL, NULL)::queen.timer_result;
     END IF;
     IF v_firing THEN  -- the broker has read the old message, and _finish_timers sets the timer again for this one
@@ -163,9 +165,9 @@ END $$;
 -- A recurring timer (see recurrence.sql) needs neither a time nor a delay.
 --
 -- Returns a result for each operation. Its status is scheduled, rescheduled, cancelled, absent (with the
--- caller's transaction id), duplicate (see _admit_timer), or too_late, for a claimed timer. A recurring timer
--- is never too late, because it would go on recurring; its fire then finds the claim gone. left_us is the time until
--- deliver_at.
+-- caller's transaction id), duplicate (see _admit_timer and delayed.sql), or too_late, for a claimed timer. A recurring
+-- timer is never too late, because it would go on recurring; its fire then finds the claim gone. left_us is the time
+-- until deliver_at.
 CREATE OR REPLACE FUNCTION queen.log_timers_apply_v3(p_tenant uuid, p_operations queen.timer_operation_v2[])
 RETURNS queen.timer_result[]
 LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
@@ -254,19 +256,6 @@ LANGUAGE sql VOLATILE AS $$
       AND (t.deliver_at, t.timer_key) > (coalesce(p_due, '-infinity'), p_key COLLATE "C")
     ORDER BY t.deliver_at, t.timer_key
     LIMIT least(greatest(p_limit, 1), 1000) + 1
-$$;
-
--- The timers that hold a queue's delayed pushes, in the order of their keys. core/broker/timers/delayed_message.cpp
--- makes those.
-CREATE OR REPLACE FUNCTION queen._delayed_pushes(p_tenant uuid, p_queue text) RETURNS TABLE (timer_key text)
-LANGUAGE sql STABLE AS $$
-    (SELECT t.timer_key FROM queen.log_timers t
-     WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key >= 'debounce:' AND t.timer_key < 'debounce;'
-       AND t.latest_at IS NOT NULL ORDER BY t.timer_key)
-    UNION ALL
-    (SELECT t.timer_key FROM queen.log_timers t
-     WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key >= 'delay:' AND t.timer_key < 'delay;'
-       AND length(t.timer_key) = 38 AND ltrim(substr(t.timer_key, 7), '0123456789abcdef') = '' ORDER BY t.timer_key)
 $$;
 
 -- How many keys begin with a prefix, literally. No key of the length that routes allow goes beyond

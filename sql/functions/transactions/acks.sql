@@ -66,13 +66,15 @@ DECLARE
     v_lost     text[];
 BEGIN
     SELECT array_agg(coalesce(w.worker, '') ORDER BY a.n),
-           array_agg(c.holder) || array_agg(nullif(c.implied_lease, '')) FILTER (WHERE w.worker = c.implied_lease),
+           array_agg(c.holder) || array_agg(w.worker) FILTER (WHERE CASE
+               WHEN w.worker <> coalesce(c.holder, '') AND c.unfinished IS NULL
+               THEN w.worker = queen._implying_lease(a.pid, a.grp, ARRAY[w.worker]) END),
            jsonb_agg(jsonb_build_object('n', a.n - 1, 'error', 'invalid or expired lease') ORDER BY a.n)
                FILTER (WHERE w.worker IS NULL AND cardinality(v_named) > 0 AND c.found)
     INTO v_workers, v_valid, v_rejected
     FROM (SELECT a.ordinality AS n, a.partition_id AS pid, a.consumer_group AS grp, a.lease AS worker
           FROM unnest(p_acks) WITH ORDINALITY a) a
-    LEFT JOIN LATERAL (SELECT true AS found, k.implied_lease, k.unfinished,
+    LEFT JOIN LATERAL (SELECT true AS found, k.unfinished,
                               CASE WHEN queen._is_leased(k, v_now) THEN k.worker_id END AS holder
                        FROM queen.log_consumers k
                        WHERE k.partition_id = a.pid AND k.consumer_group = a.grp
@@ -81,7 +83,7 @@ BEGIN
         WHEN a.worker <> '' THEN a.worker
         WHEN c.unfinished IS NOT NULL THEN queen._holding_lease(p_acks[a.n], v_named)
         WHEN c.holder = ANY (v_named) THEN c.holder
-        WHEN c.implied_lease = ANY (v_named) THEN c.implied_lease END AS worker OFFSET 0) w;
+        WHEN cardinality(v_named) > 0 THEN queen._implying_lease(a.pid, a.grp, v_named) END AS worker OFFSET 0) w;
     PERFORM queen._reject_acks(v_rejected);
 
     -- The cursor of any other required lease is not locked: a lease can end at any moment anyway.

@@ -6,7 +6,6 @@ import { setImmediate } from 'node:timers/promises';
 import { internalsOf } from '../dist/client/internals.js';
 import { App } from '../dist/index.js';
 import { outcomeOf } from '../dist/jobs/outcome.js';
-import { ALL_FEATURES } from '../dist/protocol/compat.js';
 import { IMPLICIT_QUEUE } from '../dist/protocol/queues.js';
 import { WorkerState } from '../dist/worker/common/state.js';
 import { demand } from '../dist/worker/fetch/demand.js';
@@ -134,7 +133,7 @@ class Worker {
     const shared = { state: this.state, keeper: this, runner: this, turns: this.turns };
     const [subscription] = internalsOf(app).registry.subscriptions;
     const settings = { ...IMPLICIT_QUEUE, ordering: partitions ? 'partition' : 'none', ackMode: 'individual' };
-    const queue = { subscription, settings, features: ALL_FEATURES, concurrency: slots, drains: drain, limited: false };
+    const queue = { subscription, settings, concurrency: slots, drains: drain, limited: false };
     this.#pool = new Pool(shared, queue, {});
     this.#poll();
   }

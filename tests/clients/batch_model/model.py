@@ -108,8 +108,7 @@ class Worker:
 
         self.pending = self.failed_calls = 0
         self._case, self._broker, self._busy_at = case, broker, 0
-        self._settings = QueueSettings(
-            ordered=bool(case.partitions), cumulative=False, counts_failures=True)
+        self._settings = QueueSettings(ordered=bool(case.partitions), cumulative=False)
         app = App()
         policy = {"batch": Batch(case.size, wait=case.wait), "backoff": (case.backoff, 3600),
                   "retries": case.retries}

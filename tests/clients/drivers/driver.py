@@ -347,6 +347,8 @@ def to_json(value: Any) -> Any:
         return list(map(to_json, value))
     if dataclasses.is_dataclass(value) or hasattr(value, "_asdict"):
         fields = getattr(value, "_asdict", dict)() | getattr(value, "__dict__", {})
+        if fields.get("states") == {}:  # a removal without `unfinished`
+            fields = {key: fields[key] for key in ("removed", "started", "scheduled")}
         return {key[0] + key.title().replace("_", "")[1:]: to_json(each)
                 for key, each in fields.items()}
     return value.isoformat(timespec="milliseconds") if isinstance(value, datetime) else value

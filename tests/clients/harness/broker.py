@@ -76,7 +76,8 @@ class Broker(support.broker.Broker):
         return self.call(f"jobs/{quote(queue, safe='')}/{quote(job_id, safe='')}")
 
     def steps(self, queue, job_id):
-        return self.call(f"jobs/{quote(queue, safe='')}/{quote(job_id, safe='')}/steps?version=2")
+        path = f"jobs/{quote(queue, safe='')}/{quote(job_id, safe='')}"
+        return self.call(path + "/steps")
 
     def timers(self, queue):
         return self.call(f"timers/{quote(queue, safe='')}")["rows"]

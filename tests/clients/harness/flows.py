@@ -26,10 +26,11 @@ class Application:
     `start` starts a process of it. The first is the `client`, which enqueues and has the handles.
     """
 
-    def __init__(self, *, plain=False, captured=False, broker=None, **queue_options):
-        self.captured = captured
+    def __init__(self, *, plain=False, captured=False, broker=None, queue=None, language=LANGUAGE,
+                 **queue_options):
+        self.captured, self.language = captured, language
         self.broker = None if captured else broker or shared_broker()
-        self.queue = f"a/b +%é {uuid.uuid4().hex}"
+        self.queue = queue or f"a/b +%é {uuid.uuid4().hex}"
         self.events = Events()
         self.drivers = []
         self._proxies = []
@@ -52,12 +53,13 @@ class Application:
     def client(self):
         return self.drivers[0] if self.drivers else self.start()
 
-    def start(self, via=None, language=LANGUAGE, released=None, stderr=None, **settings):
+    def start(self, via=None, language=None, released=None, stderr=None, **settings):
         settings = {**self.settings, **({"urls": [via.url]} if via else {}), **settings}
-        self.drivers.append(Driver(language, settings, self.events, stderr, released=released))
+        self.drivers.append(Driver(language or self.language, settings, self.events, stderr,
+                                   released=released))
         return self.drivers[-1]
 
-    def work(self, via=None, *, language=LANGUAGE, released=None, declare=None, **work):
+    def work(self, via=None, *, language=None, released=None, declare=None, **work):
         return self.start(via, language, released, declare=declare or self.tasks,
                           work={"concurrency": _CONCURRENCY, **work})
 
@@ -66,10 +68,9 @@ class Application:
         self.tasks["child"] = self.tasks["workflow"]
         self.settings["sagas"] = {"workflow": {"compensates": True}}
 
-    def work_without_tasks(self, released: str | None = None) -> Driver:
+    def work_without_tasks(self) -> Driver:
         """Starts a worker of the queue that has an App's hook, and knows only `row`."""
-        return self.start(released=released, declare={"row": self.tasks["row"]}, sagas={},
-                          onFailure=True, work={})
+        return self.start(declare={"row": self.tasks["row"]}, sagas={}, onFailure=True, work={})
 
     def replay_dead_letters(self, suffix: str = "") -> None:
         outcome = self.client.call(queueObject=self.queue + suffix, method="retryFailed")
@@ -198,7 +199,6 @@ def _shared(plain, captured, guesses):
     app.settings["appOptions"] = {} if guesses else {"guessRaces": False}
     ordered = app.queue + "-ordered"
     app.tasks["ordered"] = {**app.tasks["workflow"], "queue": ordered}
-    app.tasks["repeating"] = {**app.tasks["task"], "saveFailures": False}
     app.settings["queues"] = {ordered: {"ordering": "partition", "ackMode": "individual"}}
     app.start() if captured else app.work()
     return app

@@ -1,6 +1,5 @@
 """An HTTP proxy in front of a broker, which records requests and injects failures."""
 import http.client
-import itertools
 import json
 import re
 import select
@@ -36,10 +35,6 @@ class Proxy(ThreadingHTTPServer):
         A function receives the request's body, and returns a fault.
         """
         self.faults[route] = iter(faults)
-
-    def announce(self, *features: str) -> None:
-        """Poses as an older broker, which has only these features."""
-        self.inject("capabilities", itertools.repeat((200, {}, {"features": features})))
 
     def bodies(self, route):
         return [body for name, body in self.requests if name == route]

@@ -113,11 +113,11 @@ class Cases:
         self.result(flow, is_workflow=False)
         self.assertEqual(self.effects, ["log", "card"])
 
-    def test_a_negative_sleep_is_a_value_error_and_a_step_error(self) -> None:
+    def test_a_negative_sleep_is_a_step_error_that_a_task_can_catch(self) -> None:
         def flow() -> bool:
-            with self.assertRaises(ValueError) as raised:
+            with self.assertRaisesRegex(StepError, "a wait must be from 0") as raised:
                 current_job().sleep("until due", -1)
-            return isinstance(raised.exception, StepError)
+            return type(raised.exception) is StepError
 
         self.assertTrue(self.result(flow, is_workflow=False))
 

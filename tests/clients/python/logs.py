@@ -1,8 +1,9 @@
 """What the worker prints and stores, with the usual ways to configure logging."""
 import sys
+from importlib import import_module
 from importlib.util import find_spec
 from textwrap import dedent
-from unittest import skipUnless
+from unittest import TestCase, skipUnless
 
 from harness.output import OutputScenario
 
@@ -309,3 +310,14 @@ class Logs(OutputScenario):
                 flush = logging.Handler.flush
             log.addHandler(Shipper())
         """)), 2)
+
+
+class Names(TestCase):
+    def test_the_loggers_of_the_worker_keep_their_names_when_code_moves(self) -> None:
+        import_module("queen_broker.worker")
+        names = {vars(module)["log"].name for name, module in list(sys.modules.items())
+                 if name.startswith("queen_broker.worker.") and "log" in vars(module)}
+        expected = """acks admission at_most_once control declarations drain fetcher hookless_tasks
+            host lease outcome output pool processes progress reports state steps timers unread"""
+        self.assertEqual(names, {"queen_broker.jobs",
+                                 *(f"queen_broker.worker.{name}" for name in expected.split())})

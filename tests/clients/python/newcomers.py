@@ -1,13 +1,10 @@
-"""What programs of other libraries, and of earlier releases, expect."""
-import pickle
+"""What programs of other libraries expect."""
 import unittest
 from dataclasses import dataclass
 from datetime import datetime, timezone
-from importlib import import_module
 from zoneinfo import ZoneInfo
 
-import queen_broker
-from queen_broker import App, Receipt, moved
+from queen_broker import App
 from queen_broker.testing import capture
 
 
@@ -46,9 +43,3 @@ class Newcomers(unittest.TestCase):
             jobs.run(raise_errors=False)
         self.assertIn("is not a valid Doc (FileNotFoundError)", jobs.enqueued[0].last_error)
         self.assertNotIn("secret", jobs.enqueued[0].last_error)
-
-    def test_the_module_paths_of_0_3_0_still_work(self) -> None:
-        self.assertIs(queen_broker.handle.JobHandle, queen_broker.JobHandle)
-        self.assertIs(pickle.loads(b"cqueen_broker.message\nReceipt\n."), Receipt)
-        for old, new in moved.PATHS.items():
-            self.assertIs(import_module(old), import_module(new))

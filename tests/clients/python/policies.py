@@ -55,7 +55,7 @@ class Policies(WorkerCase):
         self.assertRaisesRegex(JobFailedError, "cancelled", prefetched.result, 60)
         self.assertEqual(len(self.events.find("start")), 1)
 
-    def test_a_transaction_rejects_a_tenant_that_the_broker_ignores(self):
+    def test_a_transaction_rejects_another_tenant_without_tenancy(self):
         app = self.app(tenant=str(uuid.uuid4()))
         with psycopg.connect(**self.broker.database) as db:
             with self.assertRaisesRegex(QueenError, "tenancy.header"):

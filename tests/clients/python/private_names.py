@@ -9,7 +9,6 @@ from types import SimpleNamespace
 from unittest import mock, skipUnless
 
 from harness.output import OutputScenario
-from queen_broker import moved
 from queen_broker.base import asyncio_internals
 from queen_broker.base.private_names import warn_of_change
 from queen_broker.worker.run.executor_calls import ExecutorCalls
@@ -186,7 +185,3 @@ class Attributes(unittest.TestCase):
         loop = type("Loop", (), {"__slots__": (), "run_in_executor": lambda *_: "result"})()
         ExecutorCalls.of(loop)
         self.assertEqual(loop.run_in_executor(None, print), "result")
-
-    def test_the_short_names_of_loggers_need_their_registry(self):
-        with mock.patch.object(moved.logging.root, "manager", SimpleNamespace(disable=0)):
-            self.check("loggerDict", None, moved._existing_logger, "queen_broker")

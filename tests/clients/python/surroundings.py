@@ -91,7 +91,8 @@ class Surroundings(WorkerCase):
         with mock.patch.dict(os.environ, environment):
             self.app("http://queen.invalid").push(self.queue, "through the proxy")
             self.app().push(self.queue, "directly")
-        self.assertEqual([each["Authorization"] for each in proxy.headers], ["Bearer abc"])
+        self.assertEqual(proxy.paths, ["/api/v1/capabilities", "/api/v1/push"])
+        self.assertEqual([each["Authorization"] for each in proxy.headers], ["Bearer abc"] * 2)
         self.assertEqual(self.broker.depth(self.queue), (2, 0))
 
     def test_an_invalid_token_or_ca_file_fails_at_once(self):

@@ -3,7 +3,7 @@ import unittest
 from datetime import date, datetime, time, timedelta, timezone
 
 from queen_broker import App, Throttled
-from queen_broker.durations import to_time
+from queen_broker.base.durations import to_time
 from queen_broker.testing import capture
 
 ROME = timezone(timedelta(hours=1))

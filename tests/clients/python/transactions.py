@@ -9,7 +9,7 @@ from unittest import mock, skipUnless
 
 import psycopg
 from queen_broker import QueenError
-from queen_broker.protocol.message import NewJob, RandomJobId
+from queen_broker.protocol.message import NewJob
 
 from support.broker import reserve_port
 from support.runner import slow
@@ -149,10 +149,10 @@ class Batches(Transactions):
 
 
 class AfterCommit(WorkerCase):
-    def test_an_ignored_job_id_is_rejected_before_the_commit_unless_it_is_made_up(self) -> None:
+    def test_a_chosen_job_id_for_a_cumulative_queue_is_rejected_before_the_commit(self) -> None:
         self.broker.call(f"pop/queue/{self.escaped_queue}?consumerGroup=audit&wait=false")
         app, callbacks = self.app(), []
-        task = app.task(queue=self.queue, name="step")(lambda n: None)
+        task = app.task(queue=self.queue, name="step", track=True)(lambda n: None)
 
         @app.around_enqueue
         def hold(job: NewJob) -> Iterator[None]:
@@ -160,6 +160,6 @@ class AfterCommit(WorkerCase):
             yield
 
         self.assertRaisesRegex(QueenError, "ackMode", task.options(job_id="order-7").enqueue, 0)
-        task.options(job_id=RandomJobId("as from Django's backend")).enqueue(1)
+        task.options(id="as from Django's backend").enqueue(1)
         [send] = callbacks
         self.assertFalse(send().result().duplicate)

@@ -4,9 +4,10 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.modules import ModuleScenario
-from queen_broker import App
+from queen_broker import App, __version__
 from support.waiting import TIMEOUT, eventually
 
+VERSION = f'HTTP/1.0 200 OK\r\n\r\n{{"version":"{__version__}"}}'.encode()
 LOOPS = """
     @app.task(queue=queue, track=True)
     def careless():
@@ -43,7 +44,7 @@ class Traps(ModuleScenario):
         self.assertEqual(self.log().count("job.interrupted.is_set()"), 1)
 
     def test_an_enqueue_does_not_wait_behind_the_polls_for_results(self):
-        # The server responds to no request, so the polls keep their permits.
+        # The server reports only its version, so the polls keep their permits.
         server = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=1000))
         server.settimeout(TIMEOUT)
         app = App(f"http://127.0.0.1:{server.getsockname()[1]}", push_timeout=0.1)
@@ -53,9 +54,14 @@ class Traps(ModuleScenario):
         def accept_until_another_request():
             while len(polls) < 200:
                 connection = self.enterContext(server.accept()[0])
-                if not (request := connection.recv(1000)).startswith(b"GET /api/v1/jobs/"):
+                request = connection.recv(1000)
+                if request.startswith(b"GET /api/v1/capabilities"):
+                    connection.sendall(VERSION)
+                    connection.close()
+                elif request.startswith(b"GET /api/v1/jobs/"):
+                    polls.append(request)
+                else:
                     return request
-                polls.append(request)
 
         async def wait_and_push(accepting):
             waits = [asyncio.create_task(app.job("q", str(n)).result_async()) for n in range(5000)]

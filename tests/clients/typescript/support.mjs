@@ -107,12 +107,12 @@ export function createApp(t, options = {}, url = broker.url) {
 
 /**
  * A proxy in front of the shared broker. `fault(request, response)` returns true if it has responded.
- * A request has its `route`, its `body` as text, and `forward`.
+ * A request has its `route`, its `body` as text, and `forward`. `prefix` is the path of the proxy's URL.
  */
-export async function createProxy(t, fault = () => false) {
+export async function createProxy(t, fault = () => false, prefix = '') {
   const requests = [];
   const server = http.createServer(async (request, response) => {
-    const path = request.url.replace(/^http:\/\/[^/]*/, '');
+    const path = request.url.replace(/^http:\/\/[^/]*/, '').slice(prefix.length);
     request.route = path.replace('/api/v1', '').split(/[/?]/)[1];
     request.body = String(await buffer(request).catch(() => ''));
     request.forward = async () => {
@@ -132,7 +132,7 @@ export async function createProxy(t, fault = () => false) {
   });
   const port = await listen(t, server);
   const to = (route) => requests.filter((request) => request.route === route);
-  return { url: `http://127.0.0.1:${port}`, port, server, requests, to };
+  return { url: `http://127.0.0.1:${port}${prefix}`, port, server, requests, to };
 }
 
 /** The working directory of a test's programs, which has their gates. They are killed when the test ends. */

@@ -140,7 +140,8 @@ export default function () {
     const items = [{ queue: randomUUID(), payload: 1 }];
     const content = Buffer.from(JSON.stringify(await broker.call('push', { items })));
     let times;
-    const proxy = await createProxy(t, async (_, response) => {
+    const proxy = await createProxy(t, async ({ route }, response) => {
+      if (route !== 'push') return false;
       response.writeHead(201);
       // This takes longer than the shortest timeout of an attempt.
       for (const byte of content.subarray(0, 15)) {

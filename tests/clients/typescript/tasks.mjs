@@ -9,10 +9,24 @@ import { broker, createApp, createProxy } from './support.mjs';
 const fail = () => Promise.reject(new Error('no luck'));
 
 export default function () {
-  it('lets a program assign the schedules of a task', (t) => {
-    const task = createApp(t).task('report', {});
-    task.schedules = ['daily'];
-    assert.deepEqual(task.schedules, ['daily']);
+  it('retries only the failed steps of a task that throws their errors as an AggregateError', async (t) => {
+    const app = createApp(t);
+    const sent = [];
+    const send = (to) => {
+      const fails = to !== 'bo' && !sent.includes(to);
+      sent.push(to);
+      return fails ? fail() : null;
+    };
+    const options = { queue: await broker.queue(), track: true, retries: 1, backoffMs: [0, 0] };
+    const notify = app.task('notify', options, async ({ recipients }, job) => {
+      const errors = [];
+      for (const to of recipients) await job.step(to, () => send(to)).catch((error) => errors.push(error));
+      if (errors.length > 0) throw new AggregateError(errors, 'could not reach every recipient');
+    });
+    const handle = await notify.enqueue({ recipients: ['ada', 'bo', 'cy', 'di'] });
+    app.serve();
+    await handle.result();
+    assert.deepEqual(sent, ['ada', 'bo', 'cy', 'di', 'ada', 'cy', 'di']);
   });
 
   it("lets a task's retries override its queue's, also upwards", async (t) => {

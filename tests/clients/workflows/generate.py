@@ -36,8 +36,6 @@ class Options:
     """Whether a program may use asyncio.wait_for."""
     disturbances: tuple[str, ...]
     """The outcomes of steps during which the job or its worker is disturbed."""
-    released_api: bool
-    """Whether a program may use only what the libraries of 0.2.0 have."""
 
 
 def generate(seed: int, options: Options) -> Case:
@@ -147,11 +145,10 @@ class _Generator:
     def node(self, place):
         waits = 0 if place.in_step else 1
         kinds = {self.step: 6, self.sleep: waits, self.wait: 2 * waits, self.children: waits / 2,
-                 self.bug: 0 if place.in_step or place.in_branch else 1}
-        if not self.options.released_api:
-            kinds |= {self.timed_step: 0.8, self.invoke: waits / 2}
-            if not place.in_branch and place.suffixes == ("",):
-                kinds[self.inbox] = waits
+                 self.bug: 0 if place.in_step or place.in_branch else 1,
+                 self.timed_step: 0.8, self.invoke: waits / 2}
+        if not place.in_branch and place.suffixes == ("",):
+            kinds[self.inbox] = waits
         if self.options.limits and not place.in_branch:
             kinds[self.limit] = 0.8
         if place.depth < 3 and self.budget > 0:
@@ -228,7 +225,7 @@ class _Generator:
         name = self.name("z")
         if self.chance(0.2):  # a signal ends it
             self.arrange(name, name, place)
-            return p.sleep(name, NEVER if self.options.released_api else TEN_YEARS)
+            return p.sleep(name, TEN_YEARS)
         return p.sleep(name, until=0) if self.chance(0.1) else p.sleep(name, self.duration())
 
     def arrange(self, name, signal, place):

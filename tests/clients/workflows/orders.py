@@ -2,22 +2,16 @@
 
 An order has paid once if it has completed, and otherwise not at all, unless its hook is dead. That
 still holds after repairs, a seek and bulk retries. A loop of instalments ends at its stop signal.
-With QUEEN_WORKFLOW_API=0.3.0, 0.4.0 or 0.5.0, the libraries of that release run what they can
-express, and fail.
 """
-import os
 from random import Random
 from urllib.parse import quote
 
 from harness.flows import FINISHED, Flow, FlowScenario
 from harness.programs import (
-    DAY, attempt, bug, children, first, hold, invoke, nap, race, receive, sleep, step, together,
-    wait,
+    DAY, attempt, bug, children, first, hold, invoke, nap, receive, sleep, step, together, wait,
 )
 from support.runner import slow
 
-RELEASED = os.environ.get("QUEEN_WORKFLOW_API")
-LACKS_RACES = RELEASED == "0.3.0"
 FATES = ("completes", "cancelled", "dies", "falls back", "times out", "is declined", "loses a race",
          "is forgotten", "stops a loop", "is cancelled when dead")
 UNPAID = ("cancelled", "dies", "times out", "is cancelled when dead")
@@ -25,11 +19,11 @@ Program = list[dict[str, object]]
 
 
 def any_of(name: str, one: Program, other: Program) -> Program:
-    return [race(one, other) if LACKS_RACES else first(name, one=one, other=other)]
+    return [first(name, one=one, other=other)]
 
 
 def owned(name: str, program: Program, task: str = "child") -> dict[str, object]:
-    options = {} if LACKS_RACES else {"cancelOnTimeout": True}
+    options = {"cancelOnTimeout": True}
     return invoke(name, task=task, program=program, shares=True, options=options)
 
 
@@ -86,7 +80,7 @@ class Order:
         if self.fate in ("completes", "cancelled", "dies"):
             return program
         options = {"timeoutMs": 1500 if self.fate in ("falls back", "times out") else DAY}
-        if self.fate != "times out" and not LACKS_RACES:
+        if self.fate != "times out":
             options["cancelOnTimeout"] = True
         pay = invoke("pay", task="child", program=program, shares=True, options=options)
         fallback = [step("undo"), step("wallet")]
@@ -116,8 +110,8 @@ class Orders(FlowScenario):
     def check(self, seeds: range) -> None:
         app, orders = self.own_app(), list(map(Order, seeds))
         app.add_saga()
-        app.settings["appOptions"] = {} if LACKS_RACES else {"guessRaces": False}
-        app.work(released=RELEASED, concurrency=2 * len(orders))
+        app.settings["appOptions"] = {"guessRaces": False}
+        app.work(concurrency=2 * len(orders))
         for order in orders:
             order.flow = app.submit(*order.program, task=order.task)
         for order in orders:
@@ -152,7 +146,7 @@ class Orders(FlowScenario):
         cancelled = [each.flow for each in orders if each.fate == "cancelled"]
         self.app.events.until(lambda: all(
             flow.find("ran", name="charge") or flow.find("failed") for flow in cancelled))
-        stranger = self.app.work_without_tasks(RELEASED)
+        stranger = self.app.work_without_tasks()
         stranger.call(queueObject=self.app.queue, method="counts")
         for flow in cancelled:
             flow.call("cancel")

@@ -1,7 +1,4 @@
-"""QUEEN_WORKFLOW_SEEDS=FIRST:END replaces the seeds of every test.
-
-With QUEEN_WORKFLOW_API=0.2.0, the programs use only what the libraries of that release have.
-"""
+"""QUEEN_WORKFLOW_SEEDS=FIRST:END replaces the seeds of every test."""
 import os
 
 from harness.flows import FlowScenario, also
@@ -11,8 +8,6 @@ from support.runner import slow
 
 from .generate import Options
 from .runner import LEASE, violations
-
-RELEASED_API = os.environ.get("QUEEN_WORKFLOW_API") == "0.2.0"
 
 
 @also(plain=True, captured=True)
@@ -24,10 +19,10 @@ class Workflows(FlowScenario):
         disturbances = () if self.captured else ("halt",)
         if is_gentle:
             disturbances = ("withdraw", *["value" if self.captured else "pause"] * 2)
-            app.settings["sagas"] = {"workflow": {} if RELEASED_API else {"compensates": True}}
+            app.settings["sagas"] = {"workflow": {"compensates": True}}
         options = Options(tick=HOUR if self.captured else 10, branches=not self.plain,
                           limits=LANGUAGE == "python" and not self.plain,
-                          disturbances=disturbances, released_api=RELEASED_API)
+                          disturbances=disturbances)
         if found := violations(app, seeds, options):
             titles = [each.partition("\n")[0][:200] for each in found]
             self.fail("\n".join([*titles, "The shortest:", min(found, key=len)]))

@@ -1,7 +1,7 @@
 """Runs the payment recipes of docs/workers/sagas.md, as they are printed, through random faults.
 
 Charges minus refunds is 1 for a completed order, and otherwise 0. That still holds after repairs, a
-seek and bulk retries. With QUEEN_WORKFLOW_API=0.4.0, the libraries of that release run, and fail.
+seek and bulk retries.
 """
 import itertools
 import os
@@ -14,14 +14,13 @@ from pathlib import Path
 from random import Random
 
 from harness.broker import shared_broker
-from harness.scenario import LANGUAGE, WORK, released_libraries
+from harness.scenario import LANGUAGE, WORK
 from support.runner import slow
 from support.waiting import eventually
 
 from .provider import Provider
 
 ROOT = Path(os.environ["QUEEN_CLIENTS_ROOT"])
-RELEASED = os.environ.get("QUEEN_WORKFLOW_API")
 QUEUE = "workflows"
 PAYMENTS = {"order": "charge", "checkout": "card", "purchase": "card"}
 """The recipes, and the step in which each pays by card."""
@@ -65,8 +64,7 @@ class Recipes(unittest.TestCase):
         self.broker.configure(QUEUE, ordering="none")
 
     def start_worker(self, concurrency: int) -> None:
-        current = ROOT / "clients" if LANGUAGE == "python" else WORK
-        library = (released_libraries(RELEASED) if RELEASED else current) / LANGUAGE
+        library = (ROOT / "clients" if LANGUAGE == "python" else WORK) / LANGUAGE
         if LANGUAGE == "python":
             folder, name, command = WORK, "recipes.py", sys.executable
             text = (f"from workflows.services import *\n{printed_recipes()}\n"

@@ -34,6 +34,8 @@ class Pages final : public Poco::Net::HTTPRequestHandlerFactory {
                 response.redirect("/keys");
             } else if (request.getURI() == "/keys?v=1") {
                 response.send() << R"({"keys":[]})";
+            } else if (request.getURI() == "/agent") {
+                response.send() << request.get("User-Agent", "");
             } else if (request.getURI() == "/large") {
                 response.send() << std::string((1 << 20) + 1, 'x');
             } else {
@@ -101,6 +103,7 @@ TEST(Fetch, TheBodyOfA200AndNothingElse) {
     const Server server{Poco::Net::ServerSocket(loopback())};
     const std::string base = "http://127.0.0.1:" + server.port();
     EXPECT_EQ(fetch(base + "/keys?v=1", 5s), R"({"keys":[]})");
+    EXPECT_EQ(fetch(base + "/agent", 5s), "queend");
     EXPECT_THAT(fetch(base + "/nothing", 5s).error().message, HasSubstr("status 404"));
     EXPECT_THAT(fetch(base + "/moved", 5s).error().message, HasSubstr("status 302"))
         << "keys come from where the settings say";

@@ -95,7 +95,7 @@ TEST_F(PublishedKeysTest, AUTH4_UnknownKeysAreLookedForAtMostOnceAMinuteHoweverM
     for (int i = 0; i < 1000; ++i) {
         keys_->missed();
     }
-    EXPECT_EQ(looks_, 1) << "never inside the call: that would be a request that waits";
+    EXPECT_EQ(looks_, 1) << "never inside the call, which would block a worker";
     EXPECT_EQ(ticker_.pending(), 1u);
     ticker_.run_due();
     EXPECT_EQ(looks_, 2);
@@ -111,6 +111,18 @@ TEST_F(PublishedKeysTest, AUTH4_UnknownKeysAreLookedForAtMostOnceAMinuteHoweverM
     EXPECT_EQ(looks_, 3);
     ticker_.advance(1min);
     EXPECT_EQ(looks_, 4);
+}
+
+TEST_F(PublishedKeysTest, ARequestWaitsForADueDownloadButNotForTheRateLimit) {
+    start();
+    std::vector<std::string> seen;
+    for (const char* published : {"two", "three"}) {
+        answer_ = set_of(published);
+        keys_->missed();
+        keys_->after_reload([&] { seen.push_back(id()); });
+        ticker_.run_due();
+    }
+    EXPECT_THAT(seen, ElementsAre("two", "two"));
 }
 
 TEST_F(PublishedKeysTest, AfterTheirEndNothingIsRead) {

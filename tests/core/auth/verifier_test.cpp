@@ -276,6 +276,7 @@ public:
         : keys_(std::make_shared<const std::vector<NamedKey>>(std::move(keys))) {}
     std::shared_ptr<const std::vector<NamedKey>> keys() const override { return keys_; }
     void missed() override { ++misses; }
+    void after_reload(std::function<void()> done) override { done(); }
     int misses = 0;
 
 private:

@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <climits>
+#include <filesystem>
+#include <fstream>
 
 namespace queen::pluginhost {
 namespace {
@@ -44,6 +46,25 @@ settings::Problems problems(std::vector<Line> lines, const settings::Environment
                             const Inherited& inherited = {}) {
     const auto checked = check_options(written(std::move(lines)), table(), environment, inherited);
     return checked ? settings::Problems{} : checked.error();
+}
+
+TEST(Options, TheOptionSecretMayNameAFile) {
+    using namespace std::string_literals;
+    const queen_option row{"secret", QUEEN_OPTION_STRING, 0, "", "", 0, 0, "", nullptr, nullptr};
+    const auto specs = read_option_table(&row, 1).value();
+    const auto secret = [&](const std::string& text) {
+        const auto read = with_file_contents(
+            "mesh", specs, check_options(written({{"secret", text}}), specs, {}, {}).value());
+        return read ? read->at("secret").text : read.error().front();
+    };
+    EXPECT_EQ(secret("plain"), "plain");
+    const std::string path = testing::TempDir() + "plugin-secret-" + std::to_string(::getpid());
+    for (const std::string& content : {"s3\n\n"s, "\uFEFFs3\r\n"s, "\xff\xfes\0\x33\0"s}) {
+        std::ofstream(path) << content;
+        EXPECT_EQ(secret("file:" + path), "s3");
+    }
+    std::filesystem::remove(path);
+    EXPECT_NE(secret("file:" + path).find("is not a readable file"), std::string::npos);
 }
 
 TEST(Options, DefaultsFillWhatIsNotWritten) {

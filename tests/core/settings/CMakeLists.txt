@@ -3,6 +3,7 @@ queen_test(settings_test
   SLOW Load.AnyText*:Load.EveryCut*
   SOURCES
     address_test.cpp
+    authentication_test.cpp
     connection_test.cpp
     environment_test.cpp
     load_test.cpp

@@ -172,6 +172,8 @@ TEST(Connection, ADamagedCertificateStopsTheBoot) {
     const auto fault = [](const std::string& pem) {
         return faults("", with({{"PG_USE_SSL", "1"}, {"PG_SSL_ROOT_CERT", pem}}));
     };
+    EXPECT_THAT(faults("", with({{"PG_SSL_ROOT_CERT", kCertificate}})),
+                HasSubstr("environment PG_SSL_ROOT_CERT: database.url: needs PG_USE_SSL"));
     EXPECT_THAT(fault("/etc/ssl/ca.pem"), HasSubstr("environment PG_SSL_ROOT_CERT: database.url: "
                                                     "holds no certificate"));
     std::string cut = kCertificate;

@@ -205,7 +205,8 @@ TEST(Environment, DecryptionKeysAreValidatedAndNeverShown) {
 
 TEST(Environment, TheQueuesOfAnSqsKeyMustBeAListOfPatterns) {
     const auto key = [](const std::string& queues) {
-        return "sqs: {keys: [{id: k, secret: s, role: admin, queues: " + queues + "}]}";
+        return "auth: {enabled: false}\nsqs: {keys: [{id: k, secret: s, role: admin, queues: " +
+               queues + "}]}";
     };
     EXPECT_THAT(effective(accepted(key("[a, 'b-*']")), "sqs.keys.k").value,
                 HasSubstr("queues: [a, b-*]"));
@@ -262,17 +263,15 @@ TEST(Environment, VariablesOfSecurityReachTheirOptions) {
 }
 
 TEST(Environment, WhatIsWeakOrPreparedAndSwitchedOffIsWarnedAbout) {
-    EXPECT_THAT(accepted("", with({{"JWT_SECRET", "s3"}})).warnings,
+    EXPECT_THAT(accepted("", with({{"JWT_ENABLED", "0"}, {"JWT_SECRET", "s3"}})).warnings,
                 ElementsAre("environment JWT_SECRET: auth.secret: has no effect while auth.enabled "
                             "is false; set it to true to require tokens"));
-    EXPECT_THAT(accepted("", with({{"JWT_ENABLED", "1"}, {"JWT_SECRET", "s3"}})).warnings,
-                ElementsAre(HasSubstr("auth.secret: is shorter than 32 bytes")));
     EXPECT_THAT(accepted("", with({{"JWT_ENABLED", "1"},
                                    {"JWT_ALGORITHM", "auto"},
+                                   {"JWT_AUDIENCE", "queen"},
                                    {"JWT_JWKS_URL", "http://keys.example/x"}}))
                     .warnings,
-                ElementsAre(HasSubstr("auth.jwks_url: without auth.audience"),
-                            HasSubstr("auth.jwks_url: does not use TLS")));
+                ElementsAre(HasSubstr("auth.jwks_url: does not use TLS")));
     EXPECT_THAT(accepted("", with({{"JWT_ENABLED", "1"},
                                    {"JWT_ALGORITHM", "auto"},
                                    {"JWT_AUDIENCE", "queen"},
@@ -334,17 +333,15 @@ TEST(Environment, PgVariablesSelectAnExternalDatabase) {
                 HasSubstr("dbname='a'"));
 }
 
-TEST(Environment, PgVariablesAndAWrittenEmbeddedContradictEachOther) {
+TEST(Environment, PgVariablesAndAWrittenUrlContradictEachOther) {
     const std::string conflict = "database.url: is embedded, but environment PG_USER selects an "
                                  "external database; remove one of the two settings\n";
     EXPECT_EQ(faults("database: embedded\n", with({{"PG_USER", "x"}})), "q.yaml:1:11: " + conflict);
     EXPECT_EQ(faults("database:\n  url: embedded\n", with({{"PG_USER", "x"}})),
               "q.yaml:2:8: " + conflict);
-    const Loaded replaced = accepted("database: {url: host=a}\n", with({{"PG_HOST", "b"}}));
-    EXPECT_THAT(replaced.settings.database.url, HasSubstr("host='b'"));
-    EXPECT_THAT(
-        replaced.warnings,
-        ElementsAre("environment PG_HOST: database.url: overrides the value at q.yaml:1:17"));
+    EXPECT_EQ(faults("database: {url: host=a}\n", with({{"PG_PASSWORD", "b"}})),
+              "q.yaml:1:17: database.url: is set, but environment PG_PASSWORD selects another "
+              "database; remove one of the two settings\n");
     // The command line is above both.
     EXPECT_TRUE(accepted("", with({{"PG_HOST", "b"}}), {{"database", "embedded"}})
                     .settings.database.embedded);

@@ -253,22 +253,6 @@ TEST(Load, OverridesAreCheckedLikeTheFile) {
                 HasSubstr("command line: plugins: is not valid YAML; allowed: a list of {name"));
 }
 
-TEST(Load, AnAddressThatOthersReachIsWarnedAbout) {
-    for (const char* listen : {"0.0.0.0:6632", "192.168.1.5:80", "'[::]:6632'"}) {
-        const Loaded loaded = accepted(std::string("listen: ") + listen + "\n");
-        ASSERT_EQ(loaded.warnings.size(), 1u) << listen;
-        EXPECT_THAT(loaded.warnings[0], HasSubstr("q.yaml:1:9: listen: "));
-        EXPECT_THAT(loaded.warnings[0], HasSubstr("reachable from other machines"));
-        const std::string asked = "auth: {enabled: true, secret: 0123456789abcdef0123456789abcdef}";
-        EXPECT_THAT(accepted(std::string("listen: ") + listen + "\n" + asked).warnings, IsEmpty())
-            << "who is asked for a token is no stranger";
-    }
-    for (const char* listen : {"127.0.0.1:6632", "127.9.9.9:80", "'[::1]:6632'", "localhost:0"}) {
-        EXPECT_THAT(accepted(std::string("listen: ") + listen + "\n").warnings, IsEmpty())
-            << listen;
-    }
-}
-
 TEST(Load, TheDataDirectoryDependsOnTheUserAndTheEnvironment) {
     if (geteuid() == 0) {
         EXPECT_EQ(accepted("").settings.data_directory, "/var/lib/queen");

@@ -43,6 +43,11 @@ TEST(Schema, NamesEveryOptionWithItsTypeBoundsAndDefault) {
             EXPECT_EQ(schema["type"].string(), "number") << option.name;
             break;
         case Type::boolean:
+            if (option.fallback == kAuto) {
+                EXPECT_EQ(schema["enum"].size(), 3u) << option.name;
+                EXPECT_EQ(schema["default"].string(), kAuto) << option.name;
+                break;
+            }
             EXPECT_EQ(schema["type"].string(), "boolean") << option.name;
             EXPECT_TRUE(schema["default"].boolean().has_value()) << option.name;
             break;

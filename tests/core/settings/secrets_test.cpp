@@ -9,10 +9,10 @@
 namespace queen::settings {
 namespace {
 
-using testing::AllOf;
-using testing::ElementsAre;
-using testing::HasSubstr;
-using testing::Not;
+using ::testing::AllOf;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::Not;
 
 const Environment kEnvironment{{"HOME", "/"}};
 
@@ -48,12 +48,16 @@ TEST(Secrets, ConfigurationAndSecretFilesMayHaveAnyEncodingAndLineEnding) {
 
 TEST(Secrets, AnInvisibleCharacterCannotHideOptions) {
     for (const std::string& hidden :
-         std::vector<std::string>{"\u2028", "\u2029", "\xc2\x85", "\x04", {'\0'}}) {
+         std::vector<std::string>{"\u2028", "\u2029", "\xc2\x85", "\x04"}) {
         const auto loaded =
             load_text("f", "\n# prod" + hidden + "auth: {enabled: true}", kEnvironment, {});
         ASSERT_FALSE(loaded);
         EXPECT_THAT(loaded.error(), ElementsAre(HasSubstr("f:2: contains the character U+")));
     }
+    const auto loaded =
+        load_text("f", std::string("# prod") + '\0' + "auth: {enabled: true}", kEnvironment, {});
+    ASSERT_FALSE(loaded);
+    EXPECT_THAT(loaded.error(), ElementsAre(HasSubstr("f: has a zero byte")));
 }
 
 TEST(Secrets, AnUnescapedPasswordIsRejectedWithoutBeingShown) {

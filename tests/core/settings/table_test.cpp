@@ -212,7 +212,8 @@ TEST(Table, EveryOptionReachesItsField) {
                                             s.auth.roles_claim,     s.auth.role_admin,
                                             s.auth.role_read_write, s.auth.role_read_only,
                                             s.auth.role_write_only, s.auth.tenant_claim,
-                                            s.auth.queues_claim,    s.auth.role_produce_consume}) {
+                                            s.auth.queues_claim,    s.auth.role_produce_consume,
+                                            s.auth.role_metrics}) {
                 out += "|" + text;
             }
             for (const std::int64_t number :

@@ -65,7 +65,7 @@ TEST(Yaml, RefusesWhatASettingsFileHasNoUseFor) {
     EXPECT_THAT(problem("? {a: 1}\n: 2\n"), HasSubstr("f:1:3: a key is a list or a map"));
     EXPECT_EQ(problem("~: 2\n"), "f:1:1: a key is empty; write an option name");
     EXPECT_EQ(problem("a: *x\n"), "f:1:4: invalid YAML: the referenced anchor is not defined");
-    EXPECT_EQ(problem("a: \xff\n"), "f: is not valid UTF-8");
+    EXPECT_EQ(problem("a: \xff\n"), "f: is not UTF-8; save it as UTF-8");
 }
 
 TEST(Yaml, DeepNestingIsRefusedAndNotFollowed) {

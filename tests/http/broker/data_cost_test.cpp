@@ -58,7 +58,7 @@ protected:
     HttpResponse push(int first, int count) {
         return api.http.post("/api/v1/push", R"({"items":)" + items(first, count) + "}");
     }
-    /// Stores messages in one segment, as earlier releases did with a push of any size.
+    /// Stores messages in one segment, as schema 4 did with a push of any size.
     void store_one_segment(int count) {
         std::string frames, hashes;
         for (int i = 0; i < count; ++i) {
@@ -135,41 +135,19 @@ TEST_F(DataCost, ALargeTransactionIsStoredInSmallSegments) {
     expect_all_messages_in_order();
 }
 
-TEST_F(DataCost, PopsSplitALargeStoredSegmentAndTheirLeaseHolds) {
+TEST_F(DataCost, ALargeStoredSegmentIsReadByEveryRouteAndStaysAsItIs) {
     store_one_segment(kMessages);
+    const auto fetch = R"({"entries":[{"queue":")" + queue + R"(","offset":1500,"maxBytes":1}]})";
+    EXPECT_THAT(api.http.post("/api/v1/fetch", fetch).body, HasSubstr("t1500"));
+    EXPECT_THAT(api.http.get("/api/v1/messages?limit=1&queue=" + queue).body, HasSubstr("t2999"));
+    EXPECT_EQ(api.http.get("/api/v1/messages/" + partition_id() + "/t7").status, 200);
     ASSERT_EQ(api.pop(queue, "batch=500&autoAck=true").messages.size(), 500U);
-    const auto leased = api.pop(queue, "batch=1").messages.at(0);
-    await_small_segments();
-    EXPECT_EQ(api.ack(leased), "true");
+    EXPECT_EQ(api.ack(api.pop(queue, "batch=1").messages.at(0), "dlq"), "true");
     EXPECT_THAT(api.pop(queue, "batch=1").ids(), ElementsAre("t501"));
     expect_all_messages_in_order();
-}
-
-TEST_F(DataCost, AFetchSplitsALargeStoredSegment) {
-    store_one_segment(kMessages);
-    const auto body = R"({"entries":[{"queue":")" + queue + R"(","offset":1500,"maxBytes":1}]})";
-    const auto before = api.http.post("/api/v1/fetch", body).body;
-    EXPECT_THAT(before, HasSubstr("t1500"));
-    await_small_segments();
-    EXPECT_EQ(api.http.post("/api/v1/fetch", body).body, before);
-}
-
-TEST_F(DataCost, BrowsingSplitsALargeStoredSegment) {
-    store_one_segment(kMessages);
-    EXPECT_THAT(api.http.get("/api/v1/messages?limit=1&queue=" + queue).body, HasSubstr("t2999"));
-    await_small_segments();
-}
-
-TEST_F(DataCost, ReadingOneMessageSplitsALargeStoredSegment) {
-    store_one_segment(kMessages);
-    EXPECT_EQ(api.http.get("/api/v1/messages/" + partition_id() + "/t7").status, 200);
-    await_small_segments();
-}
-
-TEST_F(DataCost, ADeadLetterSplitsALargeStoredSegment) {
-    store_one_segment(kMessages);
-    EXPECT_EQ(api.ack(api.pop(queue, "batch=1").messages.at(0), "dlq"), "true");
-    await_small_segments();
+    EXPECT_EQ(sql.integer("select count(*) from queen.log_segments where partition_id = $1",
+                          {partition_id()}),
+              1);
 }
 
 TEST_F(DataCost, GeneratedIdsAreNeitherCachedNorComparedButAClientCanRepeatOne) {

@@ -10,6 +10,25 @@ using testing::Not;
 
 const std::string kKey(64, '7');
 
+/// How a message is stored, as a broker without a key shows it.
+std::string stored_as(Api& keyless, const std::string& queue, const std::string& txn) {
+    const auto listing =
+        json::Document::parse(keyless.http.get("/api/v1/messages?queue=" + queue).body);
+    const json::Value messages = listing.value().root()["messages"];
+    for (std::size_t i = 0; i < messages.size(); ++i) {
+        if (const json::Value message = messages.at(i); message["transactionId"].string() == txn) {
+            return message["data"]["authTag"].is(json::Kind::string) ? "ciphertext" : "plaintext";
+        }
+    }
+    return "missing";
+}
+
+HttpResponse switch_off(Api& api, const std::string& queue) {
+    return api.http.post("/api/v1/configure",
+                         R"({"mode":"merge","encryptionEnabled":false,"queue":)" +
+                             json::quoted(queue) + "}");
+}
+
 /// A broker with the key and one without.
 class EncryptedBrokers : public SecurityTest {
 protected:
@@ -35,10 +54,9 @@ protected:
         return api.http.post("/api/v1/transaction", R"({"operations":[)" + body + "]}");
     }
     void encrypt(const std::string& queue, bool on) {
-        ASSERT_EQ(a.configure(queue, on ? R"({"encryptionEnabled":true})"
-                                        : R"({"encryptionEnabled":false})")
-                      .status,
-                  200);
+        const auto response =
+            on ? a.configure(queue, R"({"encryptionEnabled":true})") : switch_off(a, queue);
+        ASSERT_EQ(response.status, 200);
     }
     /// Pushes a message to a queue as it is and gives it up. @return the letter's id
     std::string bury(const std::string& queue, const std::string& txn, const std::string& payload) {
@@ -77,8 +95,8 @@ TEST_F(EncryptedBrokers, ENC5_ATransactionStoresInEachQueueAsItWants) {
 
     EXPECT_EQ(b.pop("plain", "consumerGroup=h").messages.at(0).data, R"("open")");
     EXPECT_EQ(a.pop("vault", "consumerGroup=h&autoAck=true").messages.at(0).data, R"("sesame")");
-    const auto sealed = b.pop("vault", "consumerGroup=g").messages.at(0);
-    EXPECT_THAT(sealed.data, HasSubstr(R"("authTag":)"));
+    EXPECT_EQ(b.pop("vault", "consumerGroup=keyless").status, 503);
+    const auto sealed = a.pop("vault", "consumerGroup=g").messages.at(0);
 
     // As a dead letter of a transaction it stays what it is.
     EXPECT_THAT(transact(b, {ack_of(sealed, "dlq")}).body, HasSubstr(R"("dlq":true)"));
@@ -89,10 +107,9 @@ TEST_F(EncryptedBrokers, ENC5_ATransactionStoresInEachQueueAsItWants) {
     EXPECT_THAT(transact(a, {push_of("vault", "t3", "3")}).body, HasSubstr(R"("success":true)"));
     encrypt("vault", true);
     EXPECT_THAT(transact(a, {push_of("vault", "t4", "4")}).body, HasSubstr(R"("success":true)"));
-    const auto read = b.pop("vault", "consumerGroup=i");
-    ASSERT_EQ(read.ids(), (std::vector<std::string>{"t2", "t3", "t4"}));
-    EXPECT_EQ(read.messages[1].data, "3");
-    EXPECT_THAT(read.messages[2].data, HasSubstr(R"("authTag":)"));
+    EXPECT_THAT(a.pop("vault", "consumerGroup=i").ids(), ElementsAre("t2", "t3", "t4"));
+    EXPECT_EQ(stored_as(b, "vault", "t3"), "plaintext");
+    EXPECT_EQ(stored_as(b, "vault", "t4"), "ciphertext");
 }
 
 TEST_F(EncryptedBrokers, ENC3_MessagesAndLettersAreShownOpenedToWhoAsksTheBrokerWithTheKey) {
@@ -136,11 +153,21 @@ TEST_F(EncryptedBrokers, ENC5_AReplayGoesBackInTheFormThatItsQueueWantsByThen) {
         const auto opened = a.pop(each.queue, "consumerGroup=g&autoAck=true");
         EXPECT_THAT(opened.ids(), ElementsAre("dlq:" + letter));
         EXPECT_EQ(opened.messages.at(0).data, R"("sesame")");
-        const auto stored = b.pop(each.queue, "consumerGroup=h&autoAck=true");
-        ASSERT_EQ(stored.messages.size(), 2u);
-        EXPECT_EQ(stored.messages[1].data.find("authTag") != std::string::npos, each.now)
+        EXPECT_EQ(stored_as(b, each.queue, "dlq:" + letter), each.now ? "ciphertext" : "plaintext")
             << each.queue;
     }
+}
+
+TEST_F(EncryptedBrokers, AReplayIntoAnotherQueueKeepsItsEncryption) {
+    encrypt("pay", true);
+    const auto letter = bury("pay", "t", R"("sesame")");
+    const std::string target = "/api/v1/dlq/" + letter + "/replay";
+    const auto rejected = a.http.post(target, R"({"queue":"retry"})");
+    EXPECT_EQ(rejected.status, 409) << rejected.body;
+    EXPECT_THAT(text(rejected, "error"), HasSubstr("set its encryptionEnabled first"));
+    encrypt("retry", true);
+    EXPECT_EQ(a.http.post(target, R"({"queue":"retry"})").status, 200);
+    EXPECT_EQ(stored_as(b, "retry", "dlq:" + letter), "ciphertext");
 }
 
 TEST_F(SecurityTest, ENC5_PayloadsOfAnEncryptedQueueAreNeverStoredInClearTextByAnyBroker) {
@@ -157,10 +184,10 @@ TEST_F(SecurityTest, ENC5_PayloadsOfAnEncryptedQueueAreNeverStoredInClearTextByA
     ASSERT_EQ(a.configure("vault", R"({"encryptionEnabled":true})").status, 200);
     EXPECT_EQ(member(a.push("vault", {{"p", "t1", R"("sesame")"}}), 0, "status"), "queued");
     const auto refused = b.push("vault", {{"p", "t2", R"("sesame")"}});
-    EXPECT_EQ(refused.status, 201);
+    EXPECT_EQ(refused.status, 409);
     EXPECT_EQ(member(refused, 0, "status"), "error");
     EXPECT_THAT(member(refused, 0, "error"), HasSubstr("no encryption key"));
-    ASSERT_EQ(b.configure("vault", R"({"encryptionEnabled":false})").status, 200);
+    ASSERT_EQ(switch_off(b, "vault").status, 200);
     EXPECT_EQ(member(a.push("vault", {{"p", "t3", R"("clear too")"}}), 0, "status"), "queued");
     EXPECT_EQ(member(b.push("vault", {{"p", "t4", R"("clear as well")"}}), 0, "status"), "queued");
     ASSERT_EQ(a.configure("vault", R"({"encryptionEnabled":true})").status, 200);
@@ -170,12 +197,9 @@ TEST_F(SecurityTest, ENC5_PayloadsOfAnEncryptedQueueAreNeverStoredInClearTextByA
     ASSERT_THAT(read.ids(), ElementsAre("t0", "t1", "t3", "t4", "t5"));
     EXPECT_EQ(read.messages[1].data, R"("sesame")");
     EXPECT_EQ(read.messages[4].data, R"({"n":5})");
-    const auto sealed = b.pop("vault", "consumerGroup=h&autoAck=true");
-    ASSERT_EQ(sealed.messages.size(), 5u);
-    EXPECT_EQ(sealed.messages[0].data, R"("clear")");
-    for (const std::size_t i : {1u, 4u}) {
-        EXPECT_THAT(sealed.messages[i].data, HasSubstr(R"("authTag":)"));
-        EXPECT_THAT(sealed.messages[i].data, Not(HasSubstr("sesame")));
+    EXPECT_THAT(b.pop("vault", "consumerGroup=h&autoAck=true").ids(), ElementsAre("t0"));
+    for (const char* id : {"t1", "t5"}) {
+        EXPECT_EQ(stored_as(b, "vault", id), "ciphertext");
     }
 }
 
@@ -211,13 +235,13 @@ TEST_F(EncryptedBrokers, StoredPayloadsStayReadableThroughAKeyRotation) {
     const auto readable = ElementsAre(R"("buried")", R"("before")", "2", "3");
     EXPECT_THAT(payloads(second, "second"), readable);
     EXPECT_THAT(payloads(third, "third"), readable);
-    EXPECT_THAT(payloads(a, "first"),
-                ElementsAre(R"("buried")", R"("before")", "2", HasSubstr("authTag")));
+    EXPECT_THAT(payloads(a, "first"), ElementsAre(R"("buried")", R"("before")", "2"));
     EXPECT_EQ(third.pop("later", "wait=true").messages.at(0).data, R"("timed")");
     EXPECT_THAT(third.http.get("/api/v1/dlq").body, HasSubstr("buried"));
-    EXPECT_EQ(third.http.post("/api/v1/dlq/" + letter + "/replay", R"({"queue":"plain"})").status,
+    encrypt("again", true);
+    EXPECT_EQ(third.http.post("/api/v1/dlq/" + letter + "/replay", R"({"queue":"again"})").status,
               200);
-    EXPECT_EQ(third.pop("plain").messages.at(0).data, R"("buried")");
+    EXPECT_EQ(third.pop("again").messages.at(0).data, R"("buried")");
     EXPECT_THAT(switched->output(), Not(HasSubstr(kKey)));
 }
 

@@ -29,6 +29,9 @@ constexpr const char* kOddPayload =
     R"({"i":9007199254740993,"j":18446744073709551616,"e":1e400,)"
     R"("d":0.1000000000000000055511151231257827,"z":-0.0,"f":1.0,"nul":"\u0000","é" : [ 1,2 ]})";
 
+/// The groups of these dead letters have never read their queues, so they cannot be the recipients.
+constexpr const char* kToEveryGroup = R"({"toGroup":false})";
+
 /// One broker for all tests of the program; each has queues of its own. The floor of parked pops is
 /// a minute: whoever is answered sooner was woken.
 class LettersTest : public testing::Test {
@@ -138,7 +141,7 @@ TEST_F(LettersTest, ALetterIsListedReplayedAndDeliveredByteForByte) {
     EXPECT_THAT(listed.body, HasSubstr(std::string("\"data\":") + kOddPayload +
                                        ",\"payload\":" + kOddPayload + ","));
 
-    const auto moved = api.http.post(replay_target(id), "");
+    const auto moved = api.http.post(replay_target(id), kToEveryGroup);
     EXPECT_EQ(moved.status, 200) << moved.body;
     EXPECT_EQ(at(moved, "success"), "true");
     EXPECT_EQ(at(moved, "result"), "moved");
@@ -171,7 +174,7 @@ TEST_F(LettersTest, K44_TenClicksAreOneNewDeliveryAndOtherGroupsLettersStay) {
     std::vector<std::unique_ptr<HttpClient>> clients;
     for (int i = 0; i < 10; ++i) {
         clients.push_back(std::make_unique<HttpClient>(port()));
-        clients.back()->start("POST", replay_target(a), "{}");
+        clients.back()->start("POST", replay_target(a), kToEveryGroup);
     }
     std::map<std::string, int> results;
     for (const auto& client : clients) {
@@ -185,7 +188,7 @@ TEST_F(LettersTest, K44_TenClicksAreOneNewDeliveryAndOtherGroupsLettersStay) {
 
     // By the message's address: the letter that is left.
     const std::string address = "/api/v1/messages/" + pid(queue(), "p") + "/t/retry";
-    const auto retried = api.http.post(address, "");
+    const auto retried = api.http.post(address, kToEveryGroup);
     EXPECT_EQ(retried.status, 200) << retried.body;
     EXPECT_EQ(at(retried, "dlqId"), b);
     EXPECT_EQ(at(retried, "consumerGroup"), "B");
@@ -234,7 +237,7 @@ TEST_F(LettersTest, LettersOfTimersAreNotReplayedThoseOfQueueModeAre) {
     EXPECT_EQ(at(refused, "dlqRowRemoved"), "false");
     EXPECT_EQ(at(letters(), "total"), "1");
     const std::string plain = file(queue(), "p", "t", "__QUEUE_MODE__");
-    EXPECT_EQ(at(api.http.post(replay_target(plain), ""), "result"), "moved");
+    EXPECT_EQ(at(api.http.post(replay_target(plain), kToEveryGroup), "result"), "moved");
 }
 
 TEST_F(LettersTest, DeletingAndPurging) {
@@ -279,7 +282,7 @@ TEST_F(LettersTest, K21_OddNamesAreListedReplayedAndDeleted) {
         for (const std::string member : {"partition", "transactionId", "consumerGroup"}) {
             EXPECT_EQ(at(listed, "messages.0." + member), name) << member;
         }
-        EXPECT_EQ(at(api.http.post(replay_target(id), ""), "result"), "moved") << name;
+        EXPECT_EQ(at(api.http.post(replay_target(id), kToEveryGroup), "result"), "moved") << name;
         EXPECT_THAT(api.pop(own).ids(), ElementsAre(name, "dlq:" + id));
 
         file(own, name, name, name);
@@ -304,7 +307,7 @@ TEST_F(LettersTest, K45_HugeErrorsAndManyLettersAreListedAndReplayed) {
     EXPECT_EQ(at(letters(), "messages.0.errorMessage"), error);
     EXPECT_EQ(at(api.http.get("/api/v1/messages/" + pid(queue(), "p") + "/t"), "errorMessage"),
               error);
-    EXPECT_EQ(at(api.http.post(replay_target(id), ""), "result"), "moved");
+    EXPECT_EQ(at(api.http.post(replay_target(id), kToEveryGroup), "result"), "moved");
     EXPECT_EQ(api.pop(queue()).messages.size(), 2u);
 }
 

@@ -29,7 +29,7 @@ TEST_F(SecurityTest, K39_ARealBrokerAsksForTokens) {
     };
     for (const Row& row :
          {Row{"GET", "/health", "", 200, 200, 200, 200, 200},
-          Row{"GET", "/metrics/prometheus", "", 200, 200, 200, 200, 200},
+          Row{"GET", "/metrics/prometheus", "", 401, 200, 403, 200, 200},
           Row{"POST", "/api/v1/push", push, 401, 403, 201, 201, 201},
           Row{"GET", "/api/v1/resources/queues", "", 401, 200, 403, 200, 200},
           Row{"GET", "/api/v1/pop/queue/none", "", 401, 403, 403, 204, 204},
@@ -58,8 +58,9 @@ Headers bearer(const std::string& claims) {
 }
 
 TEST_F(SecurityTest, ClaimsBindATokenToATenantAndToQueues) {
-    const auto broker = start({"JWT_ENABLED=true", "JWT_SECRET=" + kSecret,
-                               "JWT_TENANT_CLAIM=org.id", "JWT_QUEUES_CLAIM=queues"});
+    const auto broker =
+        start({"JWT_ENABLED=true", "JWT_SECRET=" + kSecret, "JWT_TENANT_CLAIM=org.id",
+               "JWT_QUEUES_CLAIM=queues", "JWT_REQUIRE_QUEUES_CLAIM=false"});
     HttpClient http(broker->port());
     const std::string tenant = "3f2504e0-4f89-11d3-9a0c-0305e82c3301";
     const auto status = [&](const std::string& claims, const std::string& header = "") {
@@ -73,7 +74,9 @@ TEST_F(SecurityTest, ClaimsBindATokenToATenantAndToQueues) {
     EXPECT_EQ(status(bound), 200);
     EXPECT_EQ(status(bound, tenant), 200);
     EXPECT_EQ(status(bound, "3f2504e0-4f89-11d3-9a0c-0305e82c3302"), 403);
-    EXPECT_EQ(status(R"("sub":"unbound")", tenant), 404) << "tenancy.header is off";
+    EXPECT_EQ(status(R"("sub":"unbound")"), 401) << "a claim that is named is required";
+    EXPECT_EQ(status(R"("org":{"id":"*"})"), 404);
+    EXPECT_EQ(status(R"("org":{"id":"*"})", tenant), 400) << "tenancy.header is off";
     EXPECT_THAT(http.request("GET", "/auth/me", "", bearer(bound)).body, HasSubstr(tenant));
 
     for (const auto& [queues, expected] : {std::pair{R"(["x","a.*"])", 200},
@@ -144,9 +147,9 @@ TEST_F(SecurityTest, CFG10_AProtectionThatCannotTakeEffectStopsTheStart) {
     EXPECT_THAT(refusal({"JWT_ENABLED=true", "JWT_ALGORITHM=RS256", "JWT_PUBLIC_KEY=nonsense"}),
                 HasSubstr("auth.public_key: invalid"));
     // Nobody listens on the port of discard.
-    EXPECT_THAT(
-        refusal({"JWT_ENABLED=true", "JWT_ALGORITHM=auto", "JWT_JWKS_URL=http://127.0.0.1:9/keys"}),
-        HasSubstr("auth.jwks_url: http://127.0.0.1:9/keys cannot be read"));
+    EXPECT_THAT(refusal({"JWT_ENABLED=true", "JWT_ALGORITHM=auto", "JWT_AUDIENCE=queen",
+                         "JWT_JWKS_URL=http://127.0.0.1:9/keys"}),
+                HasSubstr("auth.jwks_url: http://127.0.0.1:9/keys cannot be read"));
     const auto output = refusal({"QUEEN_ENCRYPTION_KEY=sesame"});
     EXPECT_THAT(output, HasSubstr("64 hex digits"));
     EXPECT_THAT(output, Not(HasSubstr("sesame")));

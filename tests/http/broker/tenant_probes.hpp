@@ -89,7 +89,8 @@ inline const std::map<std::string, Probe>& probes() {
          {.ack_mode = "individual", .after = "PUT /api/v1/resources/queues/:queue/holds/*key"}},
         {"POST /api/v1/resources/queues/:queue/purge-key", {.body = R"({"key":"$part"})"}},
         {"POST /api/v1/declarations",
-         {.body = R"({"queue":"$queue","owner":"n","options":{"retryLimit":7}})"}},
+         {.body = R"({"worker":"00000000-0000-4000-8000-000000000001",)"
+                  R"("queue":"$queue","owner":"n","options":{"retryLimit":7}})"}},
         {"DELETE /api/v1/declarations/:queue/:name", {.after = "POST /api/v1/declarations"}},
         {"GET /api/v1/resources/queues/:queue/counts", {}},
         {"POST /api/v1/resources/queues/:queue/remove-waiting", {.ack_mode = "individual"}},

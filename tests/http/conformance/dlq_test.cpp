@@ -125,7 +125,7 @@ TEST_F(DlqContract, PurgingNeedsAQueueAndMayNameAGroup) {
     }
 }
 
-TEST_F(DlqContract, AReplayPushesTheMessageAgainForEveryGroup) {
+TEST_F(DlqContract, AReplayPushesTheMessageAgainForTheGroupThatFailed) {
     bury(queue(), "lane", {R"({"n":1.0})"}, {"tx"}, {"g"});
     const auto letter = list();
     const std::string id = letter.at("messages.0.id");
@@ -148,7 +148,7 @@ TEST_F(DlqContract, AReplayPushesTheMessageAgainForEveryGroup) {
     const auto again = take(queue(), "consumerGroup=g");
     ASSERT_THAT(again, SizeIs(1));
     EXPECT_EQ(again[0].transaction_id, "dlq:" + id);
-    EXPECT_THAT(take(queue(), "consumerGroup=other&batch=10"), SizeIs(2));
+    EXPECT_THAT(take(queue(), "consumerGroup=other&batch=10"), SizeIs(1));
 }
 
 TEST_F(DlqContract, AReplayMayGoElsewhere) {

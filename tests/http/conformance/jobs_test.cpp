@@ -249,17 +249,20 @@ TEST_F(JobsContract, EnqueuedItemsTakeJobFieldsAndDelays) {
     }
 }
 
-TEST_F(JobsContract, UnusableFieldsAreWarnings) {
-    const auto plain = post("/api/v1/push", push_body({R"("priority":1,"jobId":"a")"}));
+TEST_F(JobsContract, UnusableFieldsAreWarningsUnlessAJobCouldRunTwice) {
+    push(queue(), "p", {"1"});
+    EXPECT_EQ(post("/api/v1/push", push_body({R"("jobId":"a")"})).status(), 400);
+    const auto plain =
+        post("/api/v1/push", push_body({R"("priority":1,"jobId":"a","transactionId":"a")"}));
     EXPECT_EQ(plain.at("0.status"), "queued");
     EXPECT_THAT(warnings(plain), HasSubstr("does not have ordering none"));
     EXPECT_THAT(warnings(plain), HasSubstr("jobId is ignored"));
     EXPECT_EQ(get(job("a")).status(), 404);
     configure();
-    const auto invalid = post("/api/v1/push", push_body({R"("priority":{"a":1},"jobId":7)"}));
+    const auto invalid = post("/api/v1/push", push_body({R"("priority":{"a":1})"}));
     EXPECT_EQ(invalid.at("0.status"), "queued");
     EXPECT_THAT(warnings(invalid), HasSubstr("priority is ignored because it is not"));
-    EXPECT_THAT(warnings(invalid), HasSubstr("jobId is ignored because it is not"));
+    EXPECT_EQ(post("/api/v1/push", push_body({R"("jobId":7)"})).status(), 400);
 }
 
 TEST_F(JobsContract, MaxInFlightHoldsAcrossBrokersAndLeavesOtherPartitionsAlone) {

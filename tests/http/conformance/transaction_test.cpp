@@ -139,6 +139,7 @@ TEST_F(TransactionContract, AnAckThatIsNotHonouredRollsEverythingBack) {
     expect_failure(unresolved, "rejected_ack");
     EXPECT_THAT(unresolved.at("error"), StartsWith("QTXN"));
     // Settled elsewhere: the lease is gone.
+    ack(messages.at(0));
     ack(messages.at(1));
     const auto late = run(push_op(out(), "1") + "," + ack_op(messages[0]), leases(messages));
     expect_failure(late, "rejected_ack");

@@ -3,6 +3,7 @@
 #include "http/resends/resends_fixture.hpp"
 
 #include <array>
+#include <map>
 #include <random>
 #include <set>
 #include <thread>
@@ -22,17 +23,18 @@ struct ModelPartition {
     std::vector<std::string> ids;
     std::int64_t cursor = -1;
     std::int64_t batch_end = -1;
-    std::string lease;              ///< empty: none is live
-    std::set<std::int64_t> implied; ///< completed only by the ack of a later message
-    std::string implied_lease;
-    Message any; ///< one that was delivered
+    std::string lease;                           ///< empty: none is live
+    std::map<std::int64_t, std::string> implied; ///< completed only by a later ack; their leases
+    Message any;                                 ///< one that was delivered
 
     /// @return whether a transaction with this ack commits
     bool apply(const Request& request) {
         const std::int64_t offset = request.message.offset;
         if (offset <= cursor) {
-            return request.transaction && request.status == "completed" &&
-                   request.message.lease_id == implied_lease && implied.erase(offset) > 0;
+            const bool first = implied.contains(offset) &&
+                               implied.at(offset) == request.message.lease_id &&
+                               implied.erase(offset) > 0;
+            return request.transaction && first;
         }
         if (request.message.lease_id != lease) {
             return false;
@@ -41,20 +43,14 @@ struct ModelPartition {
             complete(offset);
         }
         if (request.status != "completed" || cursor == batch_end) {
-            if (!request.transaction && implied_lease == lease) {
-                implied.clear();
-            }
             lease.clear();
         }
         return true;
     }
 
     void complete(std::int64_t offset) {
-        if (cursor + 1 < offset && std::exchange(implied_lease, lease) != lease) {
-            implied.clear();
-        }
         while (++cursor < offset) {
-            implied.insert(cursor);
+            implied[cursor] = lease;
         }
     }
 

@@ -50,13 +50,14 @@ TEST_F(Resends, AResentAckWithoutALeaseCompletesNothingAtAnyDistance) {
     push({"x"});
     api.push_ids(queue, "p", others);
     push({"y", "x"});
-    Message message = pop(1).messages.at(0);
+    const Message message = pop(1).messages.at(0);
     EXPECT_EQ(ack(message, kWithoutLease), "ok");
     EXPECT_EQ(ack(message, kWithoutLease), "noop");
     EXPECT_EQ(cursor(message), 0);
 
-    message.offset = 12'000;
-    EXPECT_EQ(ack(message, {.id = false, .offset = true, .lease = false}), "ok");
+    for (int batch = 0; batch < 2; ++batch) {
+        EXPECT_EQ(ack(pop(6'000).messages.at(5'999), {.offset = true}), "ok");
+    }
     EXPECT_EQ(ack(message, kWithoutLease), "noop");
     EXPECT_EQ(cursor(message), 12'000);
 }

@@ -29,10 +29,11 @@ TEST(Access, EachRouteAdmitsTheRolesThatItsDocumentationNames) {
     const std::pair<std::string, std::string> callers[] = {
         {"-", "public"}, // no token
         {"", "public"},
-        {"read-only", "public read-only"},
+        {"metrics", "public metrics"},
+        {"read-only", "public metrics read-only"},
         {"write-only", "public write-only"},
-        {"read-write", "public read-only write-only produce-consume read-write"},
-        {"admin", "public read-only write-only produce-consume read-write admin"}};
+        {"read-write", "public metrics read-only write-only produce-consume read-write"},
+        {"admin", "public metrics read-only write-only produce-consume read-write admin"}};
     const Api api(guarded());
     const auto operations = operations_of(api);
     ASSERT_GT(operations.size(), 80u);
@@ -108,7 +109,7 @@ TEST(Access, WhatDoesNotExistIsToldToThoseAloneWhoHaveAToken) {
     EXPECT_EQ(api.ask("PUT", "/api/v1/push", "", as("read-only")).status, 405);
 }
 
-TEST(Access, PagesThatAreNotSkippedAskForATokenLikeAnyRead) {
+TEST(Access, OnlySkippedPathsNeedNoToken) {
     Api api(guarded(", skip_paths: [/health, /api/v1/resources/overview]"));
     EXPECT_EQ(api.ask("GET", "/health").status, 200);
     EXPECT_EQ(api.ask("GET", "/metrics").status, 401);

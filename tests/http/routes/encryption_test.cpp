@@ -15,10 +15,10 @@ TEST(EncryptionRoutes, APopDecryptsOnlyEncryptedMessagesAndOnlyWithTheirKey) {
     const Api api(with_key('7'));
     api.ask("POST", "/api/v1/configure", kEncrypted);
     api.push("q", "p", R"({"card":42})");
-    const auto envelope = pop(Api(), api, "no-key").body;
-    EXPECT_NE(at(envelope, "messages.0.data.authTag"), "<missing>");
-    EXPECT_EQ(at(pop(Api(with_key('8')), api, "other-key").body, "messages.0.data.authTag"),
-              at(envelope, "messages.0.data.authTag"));
+    EXPECT_EQ(at(pop(Api(), api, "no-key").body, "code"), "undecryptable");
+    EXPECT_EQ(at(pop(Api(with_key('8')), api, "other-key").body, "code"), "undecryptable");
+    const auto envelope =
+        Api().ask("GET", "/api/v1/messages?queue=q", "", {{"X-Queen-Tenant", api.tenant()}}).body;
 
     api.ask("POST", "/api/v1/configure", R"({"queue":"q"})");
     api.push("q", "p", api.sql().one("select $1::json #> '{messages,0,data}'", {envelope}), "copy");
@@ -43,13 +43,32 @@ TEST(EncryptionRoutes, ConfigureTakesEncryptionWithAKeyAlone) {
               200);
 }
 
+TEST(EncryptionRoutes, OnlyARequestThatNamesMergeSwitchesEncryptionOff) {
+    for (const char* mode : {"replace", "merge"}) {
+        auto options = with_key('7');
+        options.config += std::string("\ncompat: {configure_default: ") + mode + "}";
+        const Api api(options);
+        const auto encrypted = [&](const char* body) {
+            return at(api.ask("POST", "/api/v1/configure", body).body, "options.encryptionEnabled");
+        };
+        EXPECT_EQ(encrypted(kEncrypted), "true");
+        for (const char* body :
+             {R"({"queue":"q","leaseTime":30})", R"({"queue":"q","encryptionEnabled":false})",
+              R"({"queue":"q","encryptionEnabled":null})",
+              R"({"queue":"q","mode":"replace","encryptionEnabled":false})"}) {
+            EXPECT_EQ(encrypted(body), "true") << mode << body;
+        }
+        EXPECT_EQ(encrypted(R"({"queue":"q","mode":"merge","encryptionEnabled":false})"), "false");
+    }
+}
+
 TEST(EncryptionRoutes, APushToAnEncryptedQueueIsAnItemErrorWithoutAKey) {
     Api api;
     Api(with_key('7'))
         .ask("POST", "/api/v1/configure", kEncrypted, {{"X-Queen-Tenant", api.tenant()}});
     const auto answer =
         api.ask("POST", "/api/v1/push", R"({"items":[{"queue":"q","payload":"clear"}]})");
-    EXPECT_EQ(answer.status, 201);
+    EXPECT_EQ(answer.status, 409);
     EXPECT_EQ(at(answer.body, "0.status"), "error");
     EXPECT_EQ(at(answer.body, "0.error"),
               "the queue is encrypted and this broker has no encryption key");

@@ -34,7 +34,7 @@ TEST(LeaseRoute, WhatIsNoLeaseIdIsUnknown) {
 }
 
 TEST(LeaseRoute, WithoutSecondsItIsAMinute) {
-    for (const char* body : {"", "{}", "not JSON", "[]", R"({"seconds":null})"}) {
+    for (const char* body : {"", "{}", "[]", R"({"seconds":null})"}) {
         Api api;
         const std::string target = "/api/v1/lease/" + lease(api) + "/extend";
         const std::string before = api.sql().one("select now()");

@@ -102,6 +102,8 @@ TEST_F(OpenApiTest, EachOperationNamesTheLevelOfItsRoute) {
         case auth::Level::open:
         case auth::Level::page:
             return "public";
+        case auth::Level::metrics:
+            return "metrics";
         case auth::Level::read_only:
         case auth::Level::follow:
             return "read-only";

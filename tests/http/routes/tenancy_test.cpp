@@ -43,12 +43,20 @@ TEST(Tenancy, WhatIsNoTenantIsRefusedOnEveryRoute) {
     EXPECT_TRUE(api.stored_nothing());
 }
 
-TEST(Tenancy, SwitchedOffTheHeaderMeansNothing) {
+TEST(Tenancy, SwitchedOffTheHeaderMayNameOnlyTheDefaultTenant) {
     Api api({.tenants = false});
-    api.push("header-off");
-    EXPECT_EQ(api.sql().one("select tenant_id from queen.queues where name = 'header-off'"),
-              "00000000-0000-0000-0000-000000000001");
-    EXPECT_EQ(api.ask("GET", "/status", "", tenant("x")).status, 200);
+    const std::string standard = "00000000-0000-0000-0000-000000000001";
+    const std::string push = R"({"items":[{"queue":"header-off","payload":1}]})";
+    const std::string tenants = "select tenant_id from queen.queues where name = 'header-off'";
+    for (const std::string& other : {kOther, std::string("x")}) {
+        const auto rejected = api.ask("POST", "/api/v1/push", push, tenant(other));
+        EXPECT_EQ(rejected.status, 400) << other;
+        EXPECT_NE(rejected.body.find("tenancy.header is off"), std::string::npos) << rejected.body;
+        EXPECT_EQ(api.ask("GET", "/health", "", tenant(other)).status, 200);
+    }
+    EXPECT_EQ(api.sql().query(tenants).column(0), "");
+    EXPECT_EQ(api.ask("POST", "/api/v1/push", push, tenant(standard)).status, 201);
+    EXPECT_EQ(api.sql().one(tenants), standard);
 }
 
 TEST(Tenancy, TheTokenIsAskedForBeforeTheTenant) {

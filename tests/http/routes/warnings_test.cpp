@@ -35,16 +35,16 @@ http::RequestCheck checked(std::string_view method, std::string_view pattern,
 const std::string kAck =
     R"("transactionId":"t","partitionId":")" + std::string(kPartitionId) + "\"";
 
-TEST(Warnings, APushWithAMisspelledFieldIsStoredAndSaysSo) {
+TEST(Warnings, APushWithAHarmlessUnknownFieldIsStoredAndSaysSo) {
     Api api;
     const auto reply = api.ask(
         "POST", "/api/v1/push",
-        R"({"items":[{"queue":"q","partiton":"p","payload":{"any":[{"x":1}]}},)"
-        R"({"queue":"q","partiton":"p","meta":{"a":1},"none":null,"payload":2}],"sync":true})");
+        R"({"items":[{"queue":"q","priorty":1,"payload":{"any":[{"x":1}]}},)"
+        R"({"queue":"q","priorty":1,"meta":{"a":1},"none":null,"payload":2}],"sync":true})");
     EXPECT_EQ(reply.status, 201);
     EXPECT_EQ(at(reply.body, "1.status"), "queued");
     EXPECT_THAT(warnings_of(reply),
-                ElementsAre("unknown field items[].partiton is ignored; did you mean partition?",
+                ElementsAre("unknown field items[].priorty is ignored; did you mean priority?",
                             "unknown field items[].meta is ignored",
                             "unknown field sync is ignored"));
 }
@@ -55,7 +55,7 @@ TEST(Warnings, APopReportsParametersWithoutEffect) {
         return warnings_of(api.ask("GET", "/api/v1/pop/queue/q?" + query));
     };
     EXPECT_THAT(pop("where=a%3D1"), ElementsAre("unknown query parameter where is ignored"));
-    EXPECT_THAT(pop("autoack=true"), ElementsAre(HasSubstr("did you mean autoAck?")));
+    EXPECT_THAT(pop("bacth=2"), ElementsAre(HasSubstr("did you mean batch?")));
     EXPECT_THAT(pop("subscriptionMode=new"), ElementsAre(HasSubstr("without consumerGroup")));
     EXPECT_THAT(pop("subscriptionFrom=2026-01-01"),
                 ElementsAre(HasSubstr("without consumerGroup")));
@@ -65,14 +65,13 @@ TEST(Warnings, APopReportsParametersWithoutEffect) {
 
 TEST(Warnings, AcksAndLeasesReportWhatTheyIgnore) {
     Api api;
-    EXPECT_THAT(warnings_of(api.ask("POST", "/api/v1/ack", "{" + kAck + R"(,"staus":"failed"})")),
-                ElementsAre("unknown field staus is ignored; did you mean status?"));
+    EXPECT_THAT(warnings_of(api.ask("POST", "/api/v1/ack", "{" + kAck + R"(,"eror":"x"})")),
+                ElementsAre("unknown field eror is ignored; did you mean error?"));
     EXPECT_THAT(warnings_of(api.ask("POST", "/api/v1/ack/batch",
-                                    R"({"acknowledgments":[{)" + kAck +
+                                    R"({"consumerGroup":"g","acknowledgments":[{)" + kAck +
                                         R"(,"error":{"a":1},"consumerGroup":"g"}]})")),
                 ElementsAre("unknown field acknowledgments[].consumerGroup is ignored"));
-    EXPECT_THAT(warnings_of(api.ask("POST", "/api/v1/lease/x/extend", "seconds=600")),
-                ElementsAre(HasSubstr("not valid JSON")));
+    EXPECT_EQ(api.ask("POST", "/api/v1/lease/x/extend", "seconds=600").status, 400);
 }
 
 TEST(Warnings, WhatQueenClientsAlwaysSendCausesNone) {
@@ -192,9 +191,9 @@ TEST(Warnings, AFieldOfAnotherOperationHasNoEffect) {
     EXPECT_THAT(
         checked(
             "POST", "/api/v1/transaction",
-            R"({"operations":[{"type":"push","partition":"p","items":[]},{"type":"push","queue":"q","partition":"p","data":1}]})")
+            R"({"operations":[{"type":"push","queue":"q","items":[]},{"type":"push","queue":"q","partition":"p","data":1}]})")
             .warnings(),
-        ElementsAre("field operations[].partition has no effect beside items"));
+        ElementsAre("field operations[].queue has no effect beside items"));
 }
 
 TEST(Warnings, ConfigureReportsOptionsWithoutEffect) {

@@ -12,8 +12,8 @@ function(mesh_broken_copy name file from to)
 endfunction()
 mesh_broken_copy(believes_any_answer incoming.cpp "answer_mac(options.secret, exchange))" "reading_.mac())"
   Handshake.AnAnswerForAnotherBrokerIsWorthNothing)
-mesh_broken_copy(is_a_witness_for_itself proof.cpp "!exchange.dialler_instance.empty() && !exchange.acceptor_instance.empty()"
-  "false" Handshake.ABrokerIsNoWitnessForItself)
+mesh_broken_copy(is_a_witness_for_itself proof.cpp "exchange.dialler_instance, exchange.acceptor_instance"
+  "exchange.dialler" Handshake.ABrokerIsNoWitnessForItself)
 mesh_broken_copy(keeps_what_is_stale outbox.cpp "    gone = discard(queue);\n" ""
   OutboxTest.ME8_WhatWaitedIsDiscardedWhenTheConnectionChanges)
 mesh_broken_copy(queues_without_end outbox.cpp "queue.frames.size() >= options_.send_queue" "false"

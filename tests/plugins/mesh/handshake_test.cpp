@@ -27,9 +27,9 @@ protected:
                               std::string_view secret) {
         const std::string acceptor = text_field(challenge, "server_id");
         const std::string nonce = text_field(challenge, "nonce");
-        return make_frame(FrameType::answer, "{\"mac\":\"" +
-                                                 answer_mac(secret, {id, acceptor, kNonce, nonce}) +
-                                                 "\"}");
+        const std::string instance = text_field(challenge, "instance");
+        const std::string mac = answer_mac(secret, {id, acceptor, kNonce, nonce, "", instance});
+        return make_frame(FrameType::answer, "{\"mac\":\"" + mac + "\"}");
     }
     /// Sends it and waits for the connection's end. @return false when it stays open
     bool ends(Node& node, const std::string& bytes) {
@@ -101,7 +101,8 @@ TEST_F(Handshake, HintsCountOnlyAfterTheAnswer) {
     const std::string challenge = peer.frames()[0];
     EXPECT_EQ(challenge[0], '\x41');
     EXPECT_EQ(text_field(challenge, "mac"),
-              challenge_mac(kSecret, {"x", "a", kNonce, text_field(challenge, "nonce")}));
+              challenge_mac(kSecret, {"x", "a", kNonce, text_field(challenge, "nonce"), "",
+                                      text_field(challenge, "instance")}));
     peer.send(answer(challenge, "x", kSecret) + hint());
     EXPECT_TRUE(until([&] { return a.host.hints().size() == 1; }));
 }
@@ -228,15 +229,6 @@ TEST_F(Handshake, APeerThatIsOurselvesIsNoticedAndLeftAlone) {
         pass(31s);
         EXPECT_EQ(a.network.figures().dials.value(), dials + 1) << "names may point elsewhere now";
     }
-}
-
-// ME-22: brokers of old say no instance.
-TEST_F(Handshake, ABrokerThatSaysNoInstanceIsKnownByItsServerId) {
-    Options old = options("a", {"a"});
-    old.instance.clear();
-    Node& a = add(old);
-    EXPECT_TRUE(until([&] { return a.logged("copy of its data directory"); }));
-    EXPECT_FALSE(a.listened());
 }
 
 // ME-22: a copied data directory.

@@ -132,21 +132,6 @@ TEST_F(MeshTest, ME2_WithoutPeersOrSwitchedOffThereIsNothing) {
     }
 }
 
-TEST_F(MeshTest, OpenOnAnAddressOfTheOutsideWarns) {
-    Options open = options("a", {"b"});
-    open.secret.clear();
-    open.listen.host = "0.0.0.0";
-    make(open)->start();
-    EXPECT_NE(lines_.all().find("no secret is set"), std::string::npos) << lines_.all();
-}
-
-TEST_F(MeshTest, OpenOnTheLoopbackDoesNot) {
-    Options open = options("a", {"b"});
-    open.secret.clear();
-    make(open)->start();
-    EXPECT_EQ(lines_.all().find("no secret is set"), std::string::npos) << lines_.all();
-}
-
 TEST_F(MeshTest, AWeakSecretAndAChallengeThatIsOffWarn) {
     Options weak = options("a", {"b"});
     weak.secret = "short";

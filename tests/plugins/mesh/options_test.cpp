@@ -68,19 +68,21 @@ TEST(MeshOptions, LoopbackIsKnown) {
     EXPECT_FALSE(is_loopback("::"));
 }
 
-TEST(MeshOptions, ASecretMayStandInAFile) {
-    EXPECT_EQ(read_secret("plain"), "plain");
-    EXPECT_EQ(read_secret(""), "");
-    const std::string path = testing::TempDir() + "mesh_secret_" + std::to_string(::getpid());
-    std::ofstream(path) << "from a file\n\n";
-    EXPECT_EQ(read_secret("file:" + path), "from a file");
-    std::ofstream(path) << "\uFEFFfrom a file\r\n";
-    EXPECT_EQ(read_secret("file:" + path), "from a file");
-    std::ofstream(path) << "\xff\xfes" << '\0';
-    EXPECT_THROW(read_secret("file:" + path), ConfigError);
-    std::remove(path.c_str());
-    EXPECT_THROW(read_secret("file:" + path), ConfigError);
-    EXPECT_THROW(read_secret("file:relative"), ConfigError);
+TEST(MeshOptions, AnAddressThatOthersReachNeedsASecretOrADecision) {
+    Options options;
+    options.server_id = "a";
+    options.peers = parse_peers("b", 6633);
+    options.listen.host = "127.0.0.1";
+    EXPECT_NO_THROW(check(options));
+    options.listen.host = "0.0.0.0";
+    EXPECT_THROW(check(options), ConfigError);
+    options.secret = "${MESH_SECRET_OF_PRODUCTION}";
+    EXPECT_THROW(check(options), ConfigError);
+    options.secret = "a secret that is long enough";
+    EXPECT_NO_THROW(check(options));
+    options.secret.clear();
+    options.require_secret = false;
+    EXPECT_NO_THROW(check(options));
 }
 
 TEST(MeshOptions, ContradictionsAreTold) {

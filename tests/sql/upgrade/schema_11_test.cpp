@@ -113,7 +113,8 @@ TEST_F(UpgradeFromSchema11, ADeclaredStreamKeepsItsLeaseAfterAResetAndANewDeclar
 
     const auto declared =
         api.http.post("/api/v1/declarations",
-                      R"({"queue":"readings","owner":"trips","options":{"maxDeliveries":5}})");
+                      R"({"worker":"00000000-0000-4000-8000-000000000001",)"
+                      R"("queue":"readings","owner":"trips","options":{"maxDeliveries":5}})");
     EXPECT_THAT(declared.body, HasSubstr(R"("applied": ["maxDeliveries"])"));
     EXPECT_EQ(lease(), "60");
     EXPECT_EQ(lease_after_reset(), "60");

@@ -36,5 +36,16 @@ TEST_F(UpgradeFromSchema7, ASignalAndTheLastChildResumeTheirJobs) {
                 HasSubstr(R"("completed": 2)"));
 }
 
+TEST_F(UpgradeFromSchema7, ASleepEndsAtItsDeadlineAndTheOtherWaitsGoOn) {
+    age("2 hours");
+    Api api = start();
+    sql.wait_for("exists (select from queen.job_steps where name = 'nap' and kind = 'timeout')");
+    EXPECT_THAT(steps_of(api, "flows/sleeps"), HasSubstr(R"("timedOut":[])"));
+    EXPECT_THAT(steps_of(api, "flows/waits"),
+                HasSubstr(R"("pending":[{"name":"approved","kind":"wait")"));
+    EXPECT_THAT(steps_of(api, "flows/joins"),
+                HasSubstr(R"("pending":[{"name":"rows","kind":"join")"));
+}
+
 } // namespace
 } // namespace queen::test

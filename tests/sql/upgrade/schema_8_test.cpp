@@ -62,7 +62,7 @@ TEST_F(UpgradeFromSchema8, HoldsAndSpentRatesStay) {
 
 TEST_F(UpgradeFromSchema8, SuspendedJobsKeepTheirRecordsAndResume) {
     Api api = start();
-    EXPECT_THAT(api.http.get("/api/v1/jobs/flows/sleeps/steps?version=2").body,
+    EXPECT_THAT(api.http.get("/api/v1/jobs/flows/sleeps/steps").body,
                 AllOf(HasSubstr("receipt 17"), HasSubstr("card declined"), HasSubstr("sent early"),
                       HasSubstr(R"("nap")")));
     EXPECT_THAT(api.http.get("/api/v1/jobs/flows/sleeps").body, HasSubstr("half done"));

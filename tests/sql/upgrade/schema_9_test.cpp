@@ -18,7 +18,8 @@ protected:
     static std::string declare(Api& api, const std::string& queue, const std::string& options) {
         return api.http
             .post("/api/v1/declarations",
-                  R"({"owner":"shop","defaults":{"ordering":"none","retryLimit":9},"queue":")" +
+                  R"({"worker":"00000000-0000-4000-8000-000000000001",)"
+                  R"("owner":"shop","defaults":{"ordering":"none","retryLimit":9},"queue":")" +
                       queue + R"(","options":)" + options + "}")
             .body;
     }
@@ -76,7 +77,7 @@ TEST_F(UpgradeFromSchema9, MessagesCompensationsAndIdentitiesStay) {
     Api api = start();
     api.http.post("/api/v1/jobs/flows/receives/messages/cart", R"({"value": "sent late"})");
     EXPECT_THAT(next_job(api, "flows"), HasSubstr(R"("jobId":"receives")"));
-    EXPECT_THAT(api.http.get("/api/v1/jobs/flows/receives/steps?version=2&sagas=true").body,
+    EXPECT_THAT(api.http.get("/api/v1/jobs/flows/receives/steps").body,
                 AllOf(HasSubstr("receipt 17"), HasSubstr("sent early"), HasSubstr("sent late")));
     EXPECT_THAT(api.http.get("/api/v1/jobs/flows/refunded").body, HasSubstr("compensated"));
     EXPECT_THAT(next_job(api, "replays"), HasSubstr(R"("originalTransactionId":"first")"));

@@ -36,7 +36,7 @@ protected:
     }
 
     static std::string steps_of(Api& api, const std::string& job) {
-        return api.http.get("/api/v1/jobs/" + job + "/steps?version=2&sagas=true").body;
+        return api.http.get("/api/v1/jobs/" + job + "/steps").body;
     }
 
     /// The message whose transaction id, partition id and lease id the query returns.

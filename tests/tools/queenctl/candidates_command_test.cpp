@@ -36,17 +36,27 @@ TEST(CandidatesCommand, ShowsTheSourcesSideBySide) {
     ScriptedServer server(in_order({sources(120, 9)}));
     const Outcome outcome = at(server, {"candidates"});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
-    EXPECT_EQ(outcome.out, "SOURCE                      ring (default)                   scan\n"
-                           "id                           queen.hotlist          queen.sqlscan\n"
-                           "version                              1.0.0                  0.9.0\n"
-                           "state                               loaded                 paused\n"
-                           "faults                                   -  slow_call 3, paused 1\n"
-                           "starved partitions                       0                      5\n"
-                           "rings                                    2\n"
-                           "ready                                    1\n"
-                           "claims_took_total                      120                      7\n"
-                           "ready_age_p50_milliseconds            0.25\n"
-                           "scans_total                                                     9\n");
+    EXPECT_EQ(
+        outcome.out,
+        "SOURCE                      ring (default)                   scan\n"
+        "id                           queen.hotlist          queen.sqlscan\n"
+        "version                              1.0.0                  0.9.0\n"
+        "state                               loaded                 paused\n"
+        "faults                                   -  slow_call 3, paused 1\n"
+        "starved partitions                       0                      5\n"
+        "rings                                    2\n"
+        "ready                                    1\n"
+        "claims_took_total                      120                      7\n"
+        "ready_age_p50_milliseconds            0.25\n"
+        "scans_total                                                     9\n"
+        "\n"
+        "QUEUE      TENANT  SERVED BY\n"
+        "(default)  any     ring\n"
+        "\n"
+        "COST PER MESSAGE  MESSAGES  PROBES  CLAIMS  SCANS  RESEEDS  CLAIM MS  PLUGIN MS  LAG MS\n"
+        "ring                             -       -      -        -         -          -       -\n"
+        "scan                             -       -      -        -         -          -       "
+        "-\n");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/system/candidates");
     EXPECT_THAT(at(server, {"candidates", "--json"}).out, HasSubstr("{\"default\":\"ring\""));
 }

@@ -37,12 +37,11 @@ TEST_F(ConfigCommands, CheckPrintsEveryFaultAndFails) {
 }
 
 TEST_F(ConfigCommands, CheckAcceptsAndWarnsWithoutTheEnvironment) {
-    write("listen: 0.0.0.0:80\n");
+    write("listen: 0.0.0.0:80\nauth: {enabled: false, secret: s}\n");
     const Outcome outcome = command_line({"config", "check", path_}, "", {{"PORT", "nonsense"}});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(outcome.out, path_ + ": no errors\n");
-    EXPECT_THAT(outcome.err,
-                HasSubstr("warning: " + path_ + ":1:9: listen: 0.0.0.0:80 is reachable"));
+    EXPECT_THAT(outcome.err, HasSubstr("warning: " + path_ + ":2:32: auth.secret: has no effect"));
     EXPECT_EQ(command_line({"config", "check"}).exit, Exit::usage);
     EXPECT_EQ(command_line({"config", "check", "/nowhere"}).exit, Exit::failed);
 }

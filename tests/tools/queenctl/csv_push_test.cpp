@@ -106,18 +106,10 @@ TEST_F(CsvPush, AnUnclosedQuoteStopsThePushAfterTheRowsBeforeIt) {
     }
 }
 
-TEST_F(CsvPush, CsvOrAnArrayReadAsLinesGetsAWarning) {
-    EXPECT_THAT(push("id;name\n1;Ada\n", {}), ElementsAre("id;name", "1;Ada"));
-    EXPECT_THAT(outcome.err, HasSubstr("line 1 seems to be a CSV header"));
-    EXPECT_THAT(push("[1,2]\n", {}), ElementsAre("[1,2]"));
-    EXPECT_THAT(outcome.err, HasSubstr("line 1 is a JSON array"));
-    for (const char* input :
-         {"[1,2]\n[3,4]\n", "10:00:00,123 started\n10:00:01,456 done\n", "a, b\nc\n"}) {
-        push(input, {});
-        EXPECT_EQ(outcome.err, "") << input;
-    }
-    push("id;name\n1;Ada\n", {"--format", "lines"});
-    EXPECT_EQ(outcome.err, "");
+TEST_F(CsvPush, CsvReadAsLinesSendsNothingAndNamesTheFormat) {
+    EXPECT_THAT(push("id;name\n1;Ada\n", {}), IsEmpty());
+    EXPECT_EQ(outcome.exit, Exit::failed);
+    EXPECT_THAT(outcome.err, HasSubstr("--format csv"));
 }
 
 TEST_F(CsvPush, FlagsThatWouldHaveNoEffectAreRejected) {

@@ -15,11 +15,11 @@ TEST(DeliveryCommands, PausesResumesAndPurgesAQueue) {
     const ScriptedServer server(
         in_order({reply(R"({"paused":true})"), reply(R"({"paused":false})"),
                   reply(R"({"purged":12})"), reply(R"({"error":"Queue not found"})", 404)}));
-    EXPECT_EQ(at(server, {"pause", "a/b"}).out, "a/b is paused\n");
-    EXPECT_EQ(at(server, {"resume", "q"}).out, "q is running\n");
-    EXPECT_EQ(at(server, {"purge", "q"}).out, "q is purged; messages deleted: 12\n");
-    EXPECT_EQ(at(server, {"pause", "q"}).exit, Exit::failed);
-    EXPECT_EQ(at(server, {"purge"}).exit, Exit::usage);
+    EXPECT_EQ(at(server, {"queues", "pause", "a/b"}).out, "a/b is paused\n");
+    EXPECT_EQ(at(server, {"queues", "resume", "q"}).out, "q is running\n");
+    EXPECT_EQ(at(server, {"queues", "purge", "q"}).out, "q is purged; messages deleted: 12\n");
+    EXPECT_EQ(at(server, {"queues", "pause", "q"}).exit, Exit::failed);
+    EXPECT_EQ(at(server, {"queues", "purge"}).exit, Exit::usage);
     const auto seen = server.seen();
     ASSERT_EQ(seen.size(), 4U);
     EXPECT_EQ(seen[0].method + " " + seen[0].target, "POST /api/v1/resources/queues/a%2Fb/pause");
@@ -32,7 +32,7 @@ TEST(DeliveryCommands, JobWaitsUntilTheJobHasFinished) {
         {reply(R"({"state":"running"})"),
          reply(
              R"({"state":"dead","errors":[{"attempt":1,"error":"Traceback\nKeyError: \u001b\n"}]})")}));
-    const Outcome outcome = at(server, {"job", "q", "a/b", "--wait"});
+    const Outcome outcome = at(server, {"jobs", "show", "q", "a/b", "--wait"});
     EXPECT_EQ(outcome.exit, Exit::failed);
     EXPECT_THAT(outcome.out, HasSubstr("error of attempt 1  KeyError: \\x1b\n"));
     EXPECT_EQ(server.seen().at(1).target, "/api/v1/jobs/q/a%2Fb?wait=true&timeout=1000");
@@ -44,8 +44,8 @@ TEST(DeliveryCommands, CancelsAndRetriesJobsAndRunsRetries) {
                   reply(R"({"state":"waiting"})"),
                   reply(R"({"messages":[{"offset":7,"jobId":"a","lastError":"no route"}]})"),
                   reply(R"({"messages":2})")}));
-    EXPECT_THAT(at(server, {"job-cancel", "q", "a"}).out, HasSubstr("cancelled"));
-    EXPECT_THAT(at(server, {"job-retry", "q", "a"}).out, HasSubstr("waiting"));
+    EXPECT_THAT(at(server, {"jobs", "cancel", "q", "a"}).out, HasSubstr("cancelled"));
+    EXPECT_THAT(at(server, {"jobs", "retry", "q", "a"}).out, HasSubstr("waiting"));
     EXPECT_THAT(at(server, {"retrying", "q"}).out, HasSubstr("no route"));
     EXPECT_EQ(at(server, {"retrying", "q", "--run"}).out, "messages that are due now: 2\n");
     const auto seen = server.seen();
@@ -127,7 +127,7 @@ TEST(DeliveryCommands, MessagesShowHeadersAndDeliveries) {
         {reply(R"({"messages":[{"data":1,"headers":{"k":"v"},"deliveries":[)"
                R"({"consumerGroup":"a","attempts":3,"failures":1,"leaseExpiries":2},)"
                R"({"consumerGroup":"b","attempts":1,"failures":0,"leaseExpiries":null}]}]})")}));
-    EXPECT_THAT(at(server, {"messages", "q"}).out,
+    EXPECT_THAT(at(server, {"messages", "list", "q"}).out,
                 HasSubstr(R"({"k":"v"}  a: 3 (1 failed, 2 expired); b: 1)"));
     EXPECT_THAT(at(server, {"pop", "q"}).out, HasSubstr(R"({"k":"v"})"));
 }
@@ -136,9 +136,10 @@ TEST(DeliveryCommands, ShowsPausedQueuesAndDelayedMessages) {
     const ScriptedServer server(
         in_order({reply(R"({"queues":[{"name":"q","paused":true}]})"),
                   reply(R"({"name":"q","paused":true})"), reply(R"({"delayed":4})")}));
-    EXPECT_THAT(at(server, {"queues"}).out, HasSubstr("paused\n"));
-    EXPECT_THAT(at(server, {"queue", "q"}).out, HasSubstr("paused\n"));
-    EXPECT_THAT(at(server, {"depth", "q"}).out, HasSubstr("delayed: 4 of the pending messages\n"));
+    EXPECT_THAT(at(server, {"queues", "list"}).out, HasSubstr("paused\n"));
+    EXPECT_THAT(at(server, {"queues", "show", "q"}).out, HasSubstr("paused\n"));
+    EXPECT_THAT(at(server, {"queues", "depth", "q"}).out,
+                HasSubstr("delayed: 4 of the pending messages\n"));
 }
 
 } // namespace

@@ -58,7 +58,7 @@ TEST(DlqCommands, ReplayOfAllThatMovedIsASuccess) {
     ScriptedServer server(
         in_order({{200, R"({"success":true,"result":"moved"})", {}, false}, drop_connection()}));
     EXPECT_EQ(at(server, {"dlq", "replay", "a", "--json"}).exit, Exit::ok);
-    EXPECT_EQ(server.seen().at(0).body, R"({"toGroup":true})");
+    EXPECT_EQ(server.seen().at(0).body, "{}");
     EXPECT_EQ(at(server, {"dlq", "replay", "a"}).exit, Exit::unreachable);
 }
 

@@ -58,11 +58,6 @@ TEST(GroupsCommands, PagesAreJoinedIntoOneList) {
               "/api/v1/consumer-groups?limit=500&after=g499&afterQueue=q");
 }
 
-TEST(GroupsCommands, ABrokerThatDoesNotPageIsListedOnce) {
-    ScriptedServer server(in_order({{200, full_page(), {}, false}}));
-    EXPECT_EQ(at(server, {"groups", "--json"}).out, full_page() + "\n");
-}
-
 TEST(GroupsCommands, OneGroupIsShownByPartition) {
     ScriptedServer server(in_order(
         {{200,
@@ -114,19 +109,19 @@ TEST(GroupsCommands, SeekSaysWhereItWent) {
           {},
           false},
          {404, R"({"success":false,"error":"Partition not found"})", {}, false}}));
-    const Outcome end = at(server, {"seek", "g", "q", "--to-end"});
+    const Outcome end = two_words(server, {"groups", "seek", "g", "q", "--to-end"});
     EXPECT_EQ(end.exit, Exit::ok) << end.err;
     EXPECT_EQ(end.out, "moved in 20 partitions to the end\n");
-    const Outcome time =
-        at(server, {"seek", "g", "a b", "--partition", "p/1", "--time", "2026-11-03T09:15:27"});
+    const Outcome time = two_words(server, {"groups", "seek", "g", "a b", "--partition", "p/1",
+                                            "--time", "2026-11-03T09:15:27"});
     EXPECT_EQ(time.out, "moved in 1 partition to 2026-11-03T09:15:27.000000Z\n");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/consumer-groups/g/queues/q/seek");
     EXPECT_EQ(server.seen().at(0).body, R"({"toEnd":true})");
     EXPECT_EQ(server.seen().at(1).target,
               "/api/v1/consumer-groups/g/queues/a%20b/partitions/p%2F1/seek");
     EXPECT_EQ(server.seen().at(1).body, R"({"timestamp":"2026-11-03T09:15:27"})");
-    EXPECT_EQ(at(server, {"seek", "g", "q", "--partition", "x", "--to-end"}).err,
-              "queenctl seek: the broker returned 404: Partition not found\n");
+    EXPECT_EQ(two_words(server, {"groups", "seek", "g", "q", "--partition", "x", "--to-end"}).err,
+              "queenctl groups seek: the broker returned 404: Partition not found\n");
 }
 
 TEST(GroupsCommands, DeleteAndSubscriptionSayWhatTheyDid) {
@@ -141,7 +136,7 @@ TEST(GroupsCommands, DeleteAndSubscriptionSayWhatTheyDid) {
               "deleted in 3 partitions, with its subscription\n");
     EXPECT_EQ(two_words(server, {"groups", "delete", "g", "q", "--keep-subscription"}).out,
               "deleted in 1 partition\n");
-    EXPECT_EQ(at(server, {"subscription", "g", "2026-11-03"}).out,
+    EXPECT_EQ(two_words(server, {"groups", "subscribe", "g", "2026-11-03"}).out,
               "begins at 2026-11-03T00:00:00.000000Z in partitions without a cursor; subscriptions "
               "changed: 2\n");
     const auto seen = server.seen();
@@ -156,12 +151,13 @@ TEST(GroupsCommands, UsageIsSaid) {
         EXPECT_EQ(outcome.exit, Exit::usage);
         return outcome.err;
     };
-    EXPECT_EQ(err({"seek", "g", "q"}),
-              "queenctl seek: specify --to-end, --time TIME or --offset N\n");
-    EXPECT_THAT(err({"seek", "g", "q", "--to-end", "--time", "2026-11-03"}), HasSubstr("--time"));
-    EXPECT_THAT(err({"seek", "g"}), HasSubstr("QUEUE"));
+    EXPECT_EQ(err({"groups", "seek", "g", "q"}),
+              "queenctl groups seek: specify --to-end, --time TIME or --offset N\n");
+    EXPECT_THAT(err({"groups", "seek", "g", "q", "--to-end", "--time", "2026-11-03"}),
+                HasSubstr("--time"));
+    EXPECT_THAT(err({"groups", "seek", "g"}), HasSubstr("QUEUE"));
     EXPECT_THAT(err({"groups", "delete"}), HasSubstr("GROUP"));
-    EXPECT_THAT(err({"subscription", "g"}), HasSubstr("TIME"));
+    EXPECT_THAT(err({"groups", "subscribe", "g"}), HasSubstr("TIME"));
     EXPECT_THAT(err({"groups", "a", "b"}), HasSubstr("queenctl groups"));
 }
 

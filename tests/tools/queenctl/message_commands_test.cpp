@@ -32,7 +32,7 @@ Reaction page(const std::vector<Row>& rows, const std::string& next = "null") {
 
 TEST(MessageCommands, MessagesShowsThemAndHowToGoOn) {
     ScriptedServer server(in_order({page({{"p", 7, 2}}, "\"c1\"")}));
-    const Outcome outcome = at(server, {"messages", "a b", "--status", "pending"});
+    const Outcome outcome = at(server, {"messages", "list", "a b", "--status", "pending"});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(outcome.out, "STORED                    PARTITION  OFFSET  STATUS   TRANSACTION  "
                            "DATA       PARTITION ID\n"
@@ -40,8 +40,8 @@ TEST(MessageCommands, MessagesShowsThemAndHowToGoOn) {
                            "{\"n\":1.0}  id-p\n"
                            "more with --after c1\n");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/messages?queue=a%20b&limit=200&status=pending");
-    EXPECT_EQ(at(server, {"messages"}).exit, Exit::usage);
-    EXPECT_EQ(at(server, {"messages", "q", "--limit", "1001"}).exit, Exit::usage);
+    EXPECT_EQ(at(server, {"messages", "list"}).exit, Exit::usage);
+    EXPECT_EQ(at(server, {"messages", "list", "q", "--limit", "1001"}).exit, Exit::usage);
 }
 
 TEST(MessageCommands, TailPrintsEachMessageOnceOldestFirst) {
@@ -53,7 +53,7 @@ TEST(MessageCommands, TailPrintsEachMessageOnceOldestFirst) {
         page({{"p", 3, 21}, {"p", 2, 20}, {"s", 0, 19}, {"p", 1, 19}, {"r", 0, 18}}),
         drop_connection(),
     }));
-    const Outcome outcome = at(server, {"tail", "q", "--lines", "2"});
+    const Outcome outcome = at(server, {"messages", "tail", "q", "--lines", "2"});
     EXPECT_EQ(outcome.exit, Exit::unreachable);
     EXPECT_EQ(outcome.out, "2026-01-01T00:00:19.000Z  p  1  t  {\"n\":1.0}\n"
                            "2026-01-01T00:00:20.000Z  p  2  t  {\"n\":1.0}\n"
@@ -72,7 +72,7 @@ TEST(MessageCommands, TailFollowsPagesByTheirCursor) {
         page({{"p", 1, 2}, {"p", 0, 1}}),
         drop_connection(),
     }));
-    const Outcome outcome = at(server, {"tail", "q", "--json", "--every", "100ms"});
+    const Outcome outcome = at(server, {"messages", "tail", "q", "--json", "--every", "100ms"});
     EXPECT_EQ(std::count(outcome.out.begin(), outcome.out.end(), '\n'), 4);
     EXPECT_THAT(outcome.out, ::testing::StartsWith("{\"partitionId\":\"id-p\""));
     EXPECT_THAT(server.seen().at(2).target, HasSubstr("&after=c1"));
@@ -84,7 +84,7 @@ TEST(MessageCommands, TailFollowsPagesByTheirCursor) {
 TEST(MessageCommands, TailBeginsWithOnePageWhenThatIsEnough) {
     ScriptedServer server(
         in_order({page({{"p", 9, 50}, {"p", 8, 40}}, "\"c1\""), drop_connection()}));
-    const Outcome outcome = at(server, {"tail", "q", "--lines", "0"});
+    const Outcome outcome = at(server, {"messages", "tail", "q", "--lines", "0"});
     EXPECT_EQ(outcome.out, "");
     EXPECT_THAT(server.seen().at(1).target, Not(HasSubstr("after")));
 }
@@ -96,7 +96,7 @@ TEST(MessageCommands, TailSaysWhenItCannotKeepUp) {
                : n <= 11 ? page({{"p", 100 - n, 1}}, "\"c\"")
                          : drop_connection();
     });
-    const Outcome outcome = at(server, {"tail", "q"});
+    const Outcome outcome = at(server, {"messages", "tail", "q"});
     EXPECT_THAT(outcome.err, HasSubstr("some were skipped"));
 }
 
@@ -104,21 +104,21 @@ TEST(MessageCommands, TailDoesNotWarnOfOldMessagesThatNobodyAskedFor) {
     ScriptedServer server([n = 0](const Seen&) mutable {
         return n < 20 ? page({{"p", 100 - n++ % 10, 1}}, "\"c\"") : drop_connection();
     });
-    EXPECT_THAT(at(server, {"tail", "q"}).err, Not(HasSubstr("skipped")));
+    EXPECT_THAT(at(server, {"messages", "tail", "q"}).err, Not(HasSubstr("skipped")));
 }
 
 TEST(MessageCommands, AnEmptyListNamesTheMissingQueueOrTheOptionForOlderMessages) {
     ScriptedServer server(
         in_order({page({}), {404, "{}", {}, false}, page({}), {200, "{}", {}, false}}));
-    EXPECT_THAT(at(server, {"messages", "q"}).err, HasSubstr("there is no queue q"));
-    EXPECT_THAT(at(server, {"messages", "q"}).err, HasSubstr("--from"));
+    EXPECT_THAT(at(server, {"messages", "list", "q"}).err, HasSubstr("there is no queue q"));
+    EXPECT_THAT(at(server, {"messages", "list", "q"}).err, HasSubstr("--from"));
 }
 
 TEST(MessageCommands, TailRefusesWhatItCannotUse) {
     ScriptedServer server(in_order({{200, R"({"messages":[{"offset":1}]})", {}, false}}));
-    EXPECT_EQ(at(server, {"tail", "q"}).exit, Exit::failed);
-    EXPECT_EQ(at(server, {"tail", "q", "--every", "1ms"}).exit, Exit::usage);
-    EXPECT_EQ(at(server, {"tail"}).exit, Exit::usage);
+    EXPECT_EQ(at(server, {"messages", "tail", "q"}).exit, Exit::failed);
+    EXPECT_EQ(at(server, {"messages", "tail", "q", "--every", "1ms"}).exit, Exit::usage);
+    EXPECT_EQ(at(server, {"messages", "tail"}).exit, Exit::usage);
 }
 
 } // namespace

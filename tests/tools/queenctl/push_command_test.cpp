@@ -14,6 +14,7 @@ namespace queen::ctl::testing {
 namespace {
 
 using namespace std::chrono_literals;
+using ::testing::AllOf;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
@@ -54,10 +55,10 @@ Outcome push_to(const ScriptedServer& server, std::vector<std::string> words,
 TEST(PushCommand, SendsLinesInOrderInBatchesOverOneConnection) {
     ScriptedServer server([](const Seen& seen) { return all_messages(seen); });
     const Outcome outcome = push_to(server, {"--batch", "2", "--partition", "p"},
-                                    "{\"n\": 1}\nplain\n\n3\r\n\"4\"\n[5]");
+                                    "{\"n\": 1}\n\"plain\"\n\n3\r\n\"4\"\n[5]");
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(outcome.out, "queued 5, duplicate 0, failed 0\n");
-    EXPECT_THAT(outcome.err, HasSubstr("warning: line 2 is not valid JSON"));
+    EXPECT_EQ(outcome.err, "");
     EXPECT_THAT(batches(server), ElementsAre(ElementsAre("p/{\"n\":1}", "p/\"plain\""),
                                              ElementsAre("p/3", "p/\"4\""), ElementsAre("p/[5]")));
     const auto seen = server.seen();
@@ -246,9 +247,9 @@ TEST(PushCommand, PartitionsAndTransactionIdsComeFromFieldsAndExpressions) {
     EXPECT_EQ(items.at(1)["transactionId"].string(), "7");
 
     ScriptedServer second([](const Seen& seen) { return all_messages(seen); });
-    const Outcome regex =
-        push_to(second, {"--partition-regex", "host=(\\w+)", "--txn-line", "--txn-prefix", "log-"},
-                "a host=x\nb host=y\nc\n");
+    const Outcome regex = push_to(
+        second, {"--raw", "--partition-regex", "host=(\\w+)", "--txn-line", "--txn-prefix", "log-"},
+        "a host=x\nb host=y\nc\n");
     EXPECT_EQ(regex.exit, Exit::failed);
     EXPECT_EQ(regex.err, "line 3: no partition: does not match\n");
     EXPECT_EQ(regex.out, "queued 2, duplicate 0, failed 1\n");
@@ -260,7 +261,7 @@ TEST(PushCommand, ReadsAFileAndNamesItsLinesAfterIt) {
     ScriptedServer server([](const Seen& seen) { return all_messages(seen); });
     const std::string path = ::testing::TempDir() + "queenctl-push-lines.txt";
     std::ofstream(path) << "a\nb\n";
-    const Outcome outcome = push_to(server, {path, "--txn-line", "--json"}, "");
+    const Outcome outcome = push_to(server, {path, "--raw", "--txn-line", "--json"}, "");
     std::filesystem::remove(path);
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(outcome.out,
@@ -277,7 +278,7 @@ TEST(PushCommand, BatchesAreBoundedInBytesToo) {
     for (int i = 0; i < 5; ++i) {
         input += std::string(2 << 20, 'x') + "\n"; // 2 MiB each, 4 MiB a request
     }
-    EXPECT_EQ(push_to(server, {}, input).out, "queued 5, duplicate 0, failed 0\n");
+    EXPECT_EQ(push_to(server, {"--raw"}, input).out, "queued 5, duplicate 0, failed 0\n");
     EXPECT_EQ(server.seen().size(), 3u);
 }
 
@@ -310,7 +311,8 @@ TEST(PushCommand, ManyBadLinesAreNotAllListed) {
     EXPECT_EQ(outcome.exit, Exit::failed);
     EXPECT_EQ(outcome.out, "queued 0, duplicate 0, failed 30\n");
     EXPECT_EQ(std::count(outcome.err.begin(), outcome.err.end(), '\n'), 21);
-    EXPECT_THAT(outcome.err, HasSubstr("line 20: is not UTF-8\nmore lines failed"));
+    EXPECT_THAT(outcome.err,
+                ::testing::ContainsRegex("line 20: is not UTF-8[^\n]*\nmore lines failed"));
     EXPECT_THAT(server.seen(), IsEmpty());
 }
 
@@ -362,16 +364,37 @@ TEST(PushCommand, ATokenFileMayHaveAByteOrderMark) {
     EXPECT_EQ(server.seen().at(0).authorization, "Bearer a.b.c");
 }
 
-TEST(PushCommand, WarnsAboutPrettyPrintedJson) {
+TEST(PushCommand, ADocumentOfSeveralLinesSendsNothing) {
     ScriptedServer server([](const Seen& seen) { return all_messages(seen); });
-    EXPECT_THAT(push_to(server, {}, "\n{\n \"a\": 1\n}\n").err, HasSubstr("one JSON document"));
-    EXPECT_EQ(push_to(server, {"--raw"}, "{\n}\n").err, "");
-    EXPECT_EQ(push_to(server, {}, "[info] started\n{\n").err, "");
+    const Outcome outcome = push_to(server, {}, "\n[\n  1,\n  2\n]\n");
+    EXPECT_EQ(outcome.exit, Exit::failed);
+    EXPECT_THAT(outcome.err, AllOf(HasSubstr("line 2: is not JSON"), HasSubstr("--raw"),
+                                   HasSubstr("--format csv")));
+    EXPECT_THAT(server.seen(), IsEmpty());
+}
+
+TEST(PushCommand, ALineThatIsNotJsonEndsThePushUnlessItKeepsGoing) {
+    ScriptedServer server([](const Seen& seen) { return all_messages(seen); });
+    const Outcome stopped = push_to(server, {}, "1\nplain\n3\n");
+    EXPECT_EQ(stopped.out, "queued 1, duplicate 0, failed 1\n");
+    EXPECT_THAT(stopped.err, HasSubstr("stopped at line 2"));
+    EXPECT_EQ(push_to(server, {"--keep-going"}, "1\nplain\n3\n").exit, Exit::failed);
+    EXPECT_THAT(batches(server), ElementsAre(ElementsAre("/1"), ElementsAre("/1", "/3")));
+}
+
+TEST(PushCommand, Utf16WithoutAByteOrderMarkNeedsItsEncodingNamed) {
+    using namespace std::string_literals;
+    ScriptedServer server([](const Seen& seen) { return all_messages(seen); });
+    const std::string input = "a\0\n\0b\0\n\0"s;
+    EXPECT_THAT(push_to(server, {"--raw"}, input).err, HasSubstr("--encoding"));
+    EXPECT_THAT(server.seen(), IsEmpty());
+    EXPECT_EQ(push_to(server, {"--raw", "--encoding", "utf-16le"}, input).err, "");
+    EXPECT_THAT(batches(server), ElementsAre(ElementsAre(R"(/"a")", R"(/"b")")));
 }
 
 TEST(PushCommand, ARegularExpressionDoesNotCutAWordAtAnAccent) {
     ScriptedServer server([](const Seen& seen) { return all_messages(seen); });
-    const Outcome outcome = push_to(server, {"--txn-regex", "user=(\\w+)"},
+    const Outcome outcome = push_to(server, {"--raw", "--txn-regex", "user=(\\w+)"},
                                     "user=Jörg a\nuser=Jürgen\nuser=Jo\u0308rn\n");
     EXPECT_THAT(transactions(server.seen().at(0).body), ElementsAre("Jörg", "Jürgen"));
     EXPECT_THAT(outcome.err, HasSubstr("combining mark"));

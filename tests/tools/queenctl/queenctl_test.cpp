@@ -15,7 +15,7 @@ TEST(Queenctl, HelpNamesEveryCommandAndOption) {
     EXPECT_EQ(command_line({"--help"}).out, overview.out);
     EXPECT_EQ(command_line({"-h"}).out, overview.out);
     for (const Command& command : commands()) {
-        EXPECT_THAT(overview.out, HasSubstr("  " + std::string(preferred_name(command)) + " "));
+        EXPECT_THAT(overview.out, HasSubstr("  " + std::string(command.name) + " "));
         EXPECT_THAT(overview.out, HasSubstr(std::string(command.summary)));
         std::vector<std::string> words{"help"};
         const std::size_t blank = command.name.find(' ');
@@ -65,7 +65,7 @@ TEST(Queenctl, WhatIsUnknownIsOneLineAndExitTwo) {
          "list\n"},
         {{"health", "--jsno"}, "queenctl health: unknown option --jsno; did you mean --json?\n"},
         {{"health", "x"}, "queenctl health: unexpected argument: \"x\"\n"},
-        {{"queue"}, "queenctl queue: QUEUE is missing\n"},
+        {{"queues", "show"}, "queenctl queues show: QUEUE is missing\n"},
         {{"health", "--url", "nonsense"},
          "queenctl health: --url \"nonsense\": expected http[s]://HOST:PORT[/PATH]\n"},
         {{"health", "--request-timeout", "0s"},

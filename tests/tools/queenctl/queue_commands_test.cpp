@@ -16,14 +16,14 @@ TEST(QueueCommands, QueuesListsThem) {
           R"("createdAt":"2026-01-02T00:00:00.000Z","messages":{"total":5,"pending":5,"processing":2}}]})",
           {},
           false}}));
-    const Outcome outcome = at(server, {"queues"});
+    const Outcome outcome = at(server, {"queues", "list"});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(outcome.out,
               "QUEUE   PARTITIONS  TOTAL  PENDING  PROCESSING  CREATED\n"
               "orders          12   1000        3           0  2026-01-01T00:00:00.000Z\n"
               "büro             1      5        5           2  2026-01-02T00:00:00.000Z\n");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/resources/queues");
-    EXPECT_THAT(at(server, {"queues", "--json"}).out, HasSubstr("{\"queues\":[{\"name\":"));
+    EXPECT_THAT(at(server, {"queues", "list", "--json"}).out, HasSubstr("{\"queues\":[{\"name\":"));
 }
 
 TEST(QueueCommands, QueueShowsFactsOptionsAndPartitions) {
@@ -37,7 +37,7 @@ TEST(QueueCommands, QueueShowsFactsOptionsAndPartitions) {
           {},
           false},
          {404, R"({"error":"Queue not found"})", {}, false}}));
-    const Outcome outcome = at(server, {"queue", "orders/eu"});
+    const Outcome outcome = at(server, {"queues", "show", "orders/eu"});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(
         outcome.out,
@@ -53,9 +53,9 @@ TEST(QueueCommands, QueueShowsFactsOptionsAndPartitions) {
         "p              3        1           1          1     0  a               id-1\n"
         "(all)          3        1           1          1     0\n");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/resources/queues/orders%2Feu");
-    const Outcome missing = at(server, {"queue", "x"});
+    const Outcome missing = at(server, {"queues", "show", "x"});
     EXPECT_EQ(missing.exit, Exit::failed);
-    EXPECT_EQ(missing.err, "queenctl queue: the broker returned 404: Queue not found\n");
+    EXPECT_EQ(missing.err, "queenctl queues show: the broker returned 404: Queue not found\n");
 }
 
 TEST(QueueCommands, ConfigureSendsTypedValuesAndItsMode) {
@@ -65,28 +65,39 @@ TEST(QueueCommands, ConfigureSendsTypedValuesAndItsMode) {
                    {},
                    false}}));
     const Outcome outcome =
-        at(server, {"configure", "orders", "leaseTime=60", "deadLetterQueue=false",
-                    "retentionSinkHold=7", "namespace=shop", "retryLimit=null"});
+        at(server, {"queues", "configure", "orders", "leaseTime=60", "deadLetterQueue=false",
+                    "retentionSinkHold=7", "namespace=shop", "retryLimit=null", "--replace"});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(outcome.out, "OPTION     VALUE\nnamespace  shop\ntask\nleaseTime  60\n");
     EXPECT_EQ(server.seen().at(1).body,
               R"({"queue":"orders","mode":"replace","namespace":"shop","options":{"leaseTime":60,)"
               R"("deadLetterQueue":false,"retentionSinkHold":"7","retryLimit":null}})");
-    EXPECT_EQ(at(server, {"configure", "orders", "--merge"}).exit, Exit::ok);
+    EXPECT_EQ(at(server, {"queues", "configure", "orders", "--merge"}).exit, Exit::ok);
     EXPECT_EQ(server.seen().at(2).body, R"({"queue":"orders","mode":"merge","options":{}})");
+    EXPECT_EQ(at(server, {"queues", "configure", "orders"}).exit, Exit::ok);
+    EXPECT_EQ(server.seen().at(3).body, R"({"queue":"orders","mode":"merge","options":{}})");
+}
+
+TEST(QueueCommands, ConfigureRejectsAReplaceThatContradictsAnotherArgument) {
+    ScriptedServer server(in_order({{200, "{}", {}, false}}));
+    for (const char* word : {"--merge", "--reset=ttl", "encryptionEnabled=false"}) {
+        EXPECT_THAT(at(server, {"queues", "configure", "q", "--replace", word}).err,
+                    HasSubstr("queenctl queues configure: --replace "));
+    }
+    EXPECT_TRUE(server.seen().empty());
 }
 
 const Reaction kConfiguredQueue{
     200,
     R"({"name":"shop.bill","namespace":"shop","task":"bill","unsetOptions":["retryDelay"],"options":{"leaseTime":300,)"
-    R"("retryLimit":9,"retryDelay":1000,"ttl":3600,"maxSize":5,"encryptionEnabled":true,"retentionSeconds":60}})",
+    R"("retryLimit":9,"retryDelay":0,"ttl":3600,"maxSize":5,"encryptionEnabled":true,"retentionSeconds":60}})",
     {},
     false};
 
 TEST(QueueCommands, QueueMarksTheOptionsWithoutEffect) {
     ScriptedServer server(in_order({kConfiguredQueue}));
-    EXPECT_THAT(at(server, {"queue", "shop.bill"}).out,
-                HasSubstr("retryDelay         (not set)\n"
+    EXPECT_THAT(at(server, {"queues", "show", "shop.bill"}).out,
+                HasSubstr("retryDelay         0\n"
                           "ttl                3600\n"
                           "maxSize            5 (no effect: it is only stored)\n"
                           "encryptionEnabled  true\n"
@@ -95,16 +106,16 @@ TEST(QueueCommands, QueueMarksTheOptionsWithoutEffect) {
 
 TEST(QueueCommands, ConfigureListsWhatItResets) {
     ScriptedServer server(in_order({kConfiguredQueue}));
-    const Outcome outcome = at(server, {"configure", "shop.bill", "retryLimit=5", "task=x"});
+    const Outcome outcome =
+        at(server, {"queues", "configure", "shop.bill", "retryLimit=5", "task=x", "--replace"});
     EXPECT_EQ(outcome.exit, Exit::ok);
-    EXPECT_EQ(outcome.err, "warning: without --merge, this also resets:\n"
+    EXPECT_EQ(outcome.err, "warning: --replace also resets:\n"
                            "  namespace: shop -> (not set)\n"
                            "  maxSize: 5 -> 0\n"
-                           "  ttl: 3600 -> (not set)\n"
-                           "  retentionSeconds: 60 -> 0\n"
-                           "  encryptionEnabled: true -> false\n");
+                           "  ttl: 3600 -> 0\n"
+                           "  retentionSeconds: 60 -> 0\n");
     EXPECT_EQ(server.seen().back().method, "POST");
-    EXPECT_EQ(at(server, {"configure", "shop.bill", "--merge"}).err, "");
+    EXPECT_EQ(at(server, {"queues", "configure", "shop.bill"}).err, "");
 }
 
 TEST(QueueCommands, ConfigureAsksOnATerminalBeforeItResets) {
@@ -117,7 +128,8 @@ TEST(QueueCommands, ConfigureAsksOnATerminalBeforeItResets) {
         std::ostringstream out;
         queen::test::ManualClock clock;
         Terminal terminal{in.get(), out, out, true, true, clock, {}, {}};
-        words.insert(words.begin(), {"configure", "shop.bill", "--url", server.url()});
+        words.insert(words.begin(),
+                     {"queues", "configure", "shop.bill", "--replace", "--url", server.url()});
         const Exit exit = run(words, terminal);
         const bool sent = server.seen().back().method == "POST";
         EXPECT_EQ(exit, sent ? Exit::ok : Exit::failed);
@@ -132,7 +144,7 @@ TEST(QueueCommands, ConfigureAsksOnATerminalBeforeItResets) {
 TEST(QueueCommands, EachWarningOfTheBrokerIsPrintedOnce) {
     ScriptedServer server(
         in_order({{200, "{}", {{"X-Queen-Warning", "option x has no effect"}}, false}}));
-    const Outcome outcome = at(server, {"configure", "q"});
+    const Outcome outcome = at(server, {"queues", "configure", "q", "--replace"});
     EXPECT_EQ(server.seen().size(), 2u);
     EXPECT_EQ(outcome.exit, Exit::ok);
     EXPECT_EQ(outcome.err, "warning: option x has no effect\n");
@@ -140,15 +152,15 @@ TEST(QueueCommands, EachWarningOfTheBrokerIsPrintedOnce) {
 
 TEST(QueueCommands, ConfigureKnowsTheOptions) {
     ScriptedServer server(in_order({{200, "{}", {}, false}}));
-    EXPECT_EQ(at(server, {"configure", "q", "leasetime=60"}).err,
-              "queenctl configure: unknown option leasetime; did you mean leaseTime?\n");
-    EXPECT_THAT(at(server, {"configure", "q", "x=60"}).err,
+    EXPECT_EQ(at(server, {"queues", "configure", "q", "leasetime=60"}).err,
+              "queenctl queues configure: unknown option leasetime; did you mean leaseTime?\n");
+    EXPECT_THAT(at(server, {"queues", "configure", "q", "x=60"}).err,
                 HasSubstr("unknown option x; valid options: namespace, task, "));
-    EXPECT_EQ(at(server, {"configure", "q", "leaseTime"}).err,
-              "queenctl configure: \"leaseTime\" is not OPTION=VALUE\n");
-    EXPECT_EQ(at(server, {"configure", "q", "task=a", "task=b"}).err,
-              "queenctl configure: task is given twice\n");
-    EXPECT_EQ(at(server, {"configure"}).exit, Exit::usage);
+    EXPECT_EQ(at(server, {"queues", "configure", "q", "leaseTime"}).err,
+              "queenctl queues configure: \"leaseTime\" is not OPTION=VALUE\n");
+    EXPECT_EQ(at(server, {"queues", "configure", "q", "task=a", "task=b"}).err,
+              "queenctl queues configure: task is given twice\n");
+    EXPECT_EQ(at(server, {"queues", "configure"}).exit, Exit::usage);
     EXPECT_TRUE(server.seen().empty());
 }
 
@@ -156,10 +168,10 @@ TEST(QueueCommands, DeleteSaysWhetherThereWasOne) {
     ScriptedServer server(in_order(
         {{200, R"({"deleted":true,"existed":true})", {}, false},
          {200, R"({"deleted":false,"existed":false,"message":"Queue not found"})", {}, false}}));
-    EXPECT_EQ(at(server, {"delete", "a b"}).out, "a b is deleted\n");
+    EXPECT_EQ(at(server, {"queues", "delete", "a b"}).out, "a b is deleted\n");
     EXPECT_EQ(server.seen().at(0).method, "DELETE");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/resources/queues/a%20b");
-    const Outcome absent = at(server, {"delete", "x"});
+    const Outcome absent = at(server, {"queues", "delete", "x"});
     EXPECT_EQ(absent.out, "x did not exist, nothing was deleted\n");
     EXPECT_EQ(absent.exit, Exit::ok);
 }

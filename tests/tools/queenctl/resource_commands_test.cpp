@@ -17,7 +17,7 @@ TEST(ResourceCommands, DepthShowsPartitionsAndSums) {
           R"("ready":40}],"next":null})",
           {},
           false}}));
-    const Outcome outcome = at(server, {"depth", "orders/eu", "--group", "bil ling"});
+    const Outcome outcome = at(server, {"queues", "depth", "orders/eu", "--group", "bil ling"});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(outcome.out, "PARTITION  PENDING  PROCESSING  READY\n"
                            "p               30          30      0\n"
@@ -26,9 +26,10 @@ TEST(ResourceCommands, DepthShowsPartitionsAndSums) {
                            "partitions: 2, with pending messages 2, with ready messages 1\n");
     EXPECT_EQ(server.seen().at(0).target,
               "/api/v1/resources/queues/orders%2Feu/depth?group=bil%20ling");
-    EXPECT_THAT(at(server, {"depth", "orders", "--json"}).out, HasSubstr("{\"queue\":\"orders\""));
+    EXPECT_THAT(at(server, {"queues", "depth", "orders", "--json"}).out,
+                HasSubstr("{\"queue\":\"orders\""));
     EXPECT_EQ(server.seen().at(1).target, "/api/v1/resources/queues/orders/depth");
-    at(server, {"depth", "orders", "--group", ""});
+    at(server, {"queues", "depth", "orders", "--group", ""});
     EXPECT_EQ(server.seen().at(2).target, "/api/v1/resources/queues/orders/depth?group=");
 }
 
@@ -45,14 +46,15 @@ TEST(ResourceCommands, DepthAndQueueSayWhereTheListGoesOn) {
           R"("next":"b","totals":{}})",
           {},
           false}}));
-    const Outcome depth = at(server, {"depth", "q", "--limit", "1", "--after", "a"});
+    const Outcome depth = at(server, {"queues", "depth", "q", "--limit", "1", "--after", "a"});
     EXPECT_THAT(depth.out, HasSubstr("\n1 of 3 partitions are listed; continue with --after b\n"));
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/resources/queues/q/depth?limit=1&after=a");
-    const Outcome queue = at(server, {"queue", "q", "--limit", "1", "--after", "a"});
+    const Outcome queue = at(server, {"queues", "show", "q", "--limit", "1", "--after", "a"});
     EXPECT_THAT(queue.out, HasSubstr("\n1 of 3 partitions are listed; continue with --after b\n"));
     EXPECT_EQ(server.seen().at(1).target, "/api/v1/resources/queues/q?limit=1&after=a");
     for (const char* limit : {"0", "10001", "x"}) {
-        EXPECT_EQ(at(server, {"depth", "q", "--limit", limit}).exit, Exit::usage) << limit;
+        EXPECT_EQ(at(server, {"queues", "depth", "q", "--limit", limit}).exit, Exit::usage)
+            << limit;
     }
     EXPECT_EQ(server.seen().size(), 2u);
 }
@@ -126,10 +128,10 @@ TEST(ResourceCommands, LabelsAreListed) {
 TEST(ResourceCommands, WordsAndQueuesThatAreNotThereAreToldApart) {
     ScriptedServer server(
         in_order({{404, R"({"error":"Queue not found","code":"not_found"})", {}, false}}));
-    const Outcome missing = at(server, {"depth", "nope"});
+    const Outcome missing = at(server, {"queues", "depth", "nope"});
     EXPECT_EQ(missing.exit, Exit::failed);
-    EXPECT_EQ(missing.err, "queenctl depth: the broker returned 404: Queue not found\n");
-    EXPECT_EQ(at(server, {"depth"}).err, "queenctl depth: QUEUE is missing\n");
+    EXPECT_EQ(missing.err, "queenctl queues depth: the broker returned 404: Queue not found\n");
+    EXPECT_EQ(at(server, {"queues", "depth"}).err, "queenctl queues depth: QUEUE is missing\n");
     for (const char* command : {"overview", "namespaces", "tasks", "candidates"}) {
         EXPECT_EQ(at(server, {command, "x"}).exit, Exit::usage) << command;
     }

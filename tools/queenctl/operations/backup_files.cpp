@@ -154,7 +154,7 @@ Result<Manifest> verify_backup(const fs::path& backup) {
         return fail(Errc::corrupt,
                     backup.string() + " is not a complete backup: it has no " + kManifestName);
     }
-    const auto text = read_input(path, kNoLimit);
+    const auto text = read_input(path, kNoLimit).and_then(decode_text);
     if (!text) {
         return unreadable(path, text.error());
     }

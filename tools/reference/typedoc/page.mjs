@@ -25,7 +25,6 @@ const ALIASES = [
   'Hook',
   'Middleware',
   'Tracked',
-  'WithDurations',
   'WithoutSchema',
 ];
 

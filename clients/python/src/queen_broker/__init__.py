@@ -1,5 +1,4 @@
 """Background jobs and ordered consumers for Queen broker."""
-from . import moved
 from .app import App, TaskDefaults
 from .client.admin import Group, Queue
 from .client.groups import DeadLetter, GroupCounts
@@ -49,5 +48,3 @@ __all__ = [
     "Throttled", "UnavailableError", "UnreadMessage", "ValidationError", "WaitTimeoutError",
     "Winner", "Worker", "WorkerInfo", "__version__", "current_job",
 ]
-
-moved.keep_old_paths()

@@ -6,10 +6,11 @@ from .version import __version__
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m queen_broker")
+    parser = argparse.ArgumentParser(prog="python -m queen_broker", allow_abbrev=False)
     parser.add_argument("--version", action="version", version=f"queen-broker {__version__}")
     commands = parser.add_subparsers(required=True, dest="command")
-    worker = commands.add_parser("worker", help="run the tasks and consumers of an App")
+    worker = commands.add_parser("worker", help="run the tasks and consumers of an App",
+                                 allow_abbrev=False)
     worker.add_argument("app", metavar="MODULE:APP",
                         help="the App; MODULE may be a file, and APP defaults to 'app'")
     add_worker_arguments(worker)

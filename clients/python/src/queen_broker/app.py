@@ -149,7 +149,7 @@ class App(_Parts):
         delay: Duration = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
-        remote: bool = ..., track: Literal[False] = ..., save_failures: bool = ...,
+        remote: bool = ..., track: Literal[False] = ...,
     ) -> Callable[[Callable[P, R]], Task[P, R, Receipt]]: ...
 
     @overload
@@ -159,8 +159,7 @@ class App(_Parts):
         delay: Duration = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
-        remote: bool = ..., track: Literal[True], save_failures: bool = ...,
-        at_most_once: bool = ...,
+        remote: bool = ..., track: Literal[True], at_most_once: bool = ...,
     ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
 
     @overload
@@ -179,8 +178,7 @@ class App(_Parts):
         expires: Duration | None = _DEFAULT, remote: bool = False, delay: Duration = 0,
         key: Key | None = None, aliases: Names = (), former_queues: Names = (),
         other_queues: Names = (), retry_on: Errors = _DEFAULT, no_retry_on: Errors = _DEFAULT,
-        track: bool | None = None, save_failures: bool = True, at_most_once: bool = False,
-        batch: Batch | None = None,
+        track: bool | None = None, at_most_once: bool = False, batch: Batch | None = None,
     ) -> Any:
         """Declares a plain or async function as a task.
 
@@ -200,8 +198,6 @@ class App(_Parts):
         other_queues: The queues that `options(queue=...)` can choose besides `queue`.
         retry_on, no_retry_on: The exception classes after which a job is retried, and is not.
         track: Enqueueing returns a JobHandle, and the broker stores the function's return value.
-        save_failures: If False, a step whose failure the handler has caught runs again after each
-            retry or wait, instead of raising the same error.
         at_most_once: A tracked job that has started becomes a dead letter after any failure, crash
             or interruption, instead of starting again.
         batch: The function takes a list of jobs, each with its `args`. If the task is tracked, it
@@ -210,7 +206,7 @@ class App(_Parts):
         retries = 0 if at_most_once and retries in (_DEFAULT, None) else retries
         declare = self._declarer(
             name, remote, key, aliases, former_queues, other_queues,
-            self._track if track is None else track, save_failures, at_most_once, batch,
+            self._track if track is None else track, at_most_once, batch,
             **self._with_defaults(queue=queue, timeout=timeout, retries=retries, backoff=backoff,
                                   expires=expires, retry_on=retry_on, no_retry_on=no_retry_on),
             delay=delay)
@@ -263,7 +259,7 @@ class App(_Parts):
 
     def _declarer(
         self, name: str | None, remote: bool, key: Key | None, aliases: Names, former_queues: Names,
-        other_queues: Names, track: bool, save_failures: bool = True, at_most_once: bool = False,
+        other_queues: Names, track: bool, at_most_once: bool = False,
         batch: Batch | None = None, is_workflow: bool = False, interruptible: bool = False, *,
         queue: str, timeout: Duration | None, retries: int | None, backoff: Backoff | None,
         expires: Duration | None, retry_on: Errors, no_retry_on: Errors, resume_priority: int = 0,
@@ -290,9 +286,9 @@ class App(_Parts):
                 inspect.iscoroutinefunction(function), limit("timeout", timeout), task_name, track,
                 retries, backoff, None if expires is None else limit("expires", expires),
                 is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
-                no_retry_on=fatal, saves_failures=save_failures, at_most_once=at_most_once,
-                interruptible=interruptible, mistakes=self._mistakes, find_job=self.job,
-                batch=batch, guesses_races=self._guess_races, resume_priority=resume_priority,
+                no_retry_on=fatal, at_most_once=at_most_once, interruptible=interruptible,
+                mistakes=self._mistakes, find_job=self.job, batch=batch,
+                guesses_races=self._guess_races, resume_priority=resume_priority,
                 function=function, check_args=lambda args: task._arguments((), args))
             queues = [queue, *other_queues]
             task: Task[P, R, Any] = Task(task_name, queues, function, signature, handler, key,
@@ -544,7 +540,7 @@ class _TrackingApp(App):
         delay: Duration = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
-        remote: bool = ..., track: Literal[False], save_failures: bool = ...,
+        remote: bool = ..., track: Literal[False],
     ) -> Callable[[Callable[P, R]], Task[P, R, Receipt]]: ...
 
     @overload
@@ -554,8 +550,7 @@ class _TrackingApp(App):
         delay: Duration = ...,
         key: Key | None = ..., aliases: Names = ..., former_queues: Names = ...,
         other_queues: Names = ..., retry_on: Errors = ..., no_retry_on: Errors = ...,
-        remote: bool = ..., track: Literal[True] = ..., save_failures: bool = ...,
-        at_most_once: bool = ...,
+        remote: bool = ..., track: Literal[True] = ..., at_most_once: bool = ...,
     ) -> Callable[[Callable[P, R]], Task[P, R, JobHandle[R]]]: ...
 
     @overload

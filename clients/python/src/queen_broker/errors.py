@@ -29,7 +29,7 @@ class BrokerError(QueenError):
 
     @property
     def unknown_route(self) -> bool:
-        """Whether the broker is older than the route."""
+        """Whether the broker has no route for the request's method and path."""
         return self.code in ("no_such_route", "method_not_allowed")
 
 
@@ -146,6 +146,11 @@ class Retry(Exception):
 def is_invalid(error: Exception) -> bool:
     """Whether the content or the size of a request has caused its rejection."""
     return isinstance(error, BrokerError) and error.status in (400, 413)
+
+
+def is_not_found(error: BrokerError) -> bool:
+    """Whether a 404 is about the queue or job, and not about the route."""
+    return error.status == 404 and not error.unknown_route
 
 
 def is_undecryptable(error: Exception) -> bool:

@@ -33,6 +33,9 @@ export class UnavailableError extends QueenError {
   override name = 'UnavailableError';
 }
 
+/** The broker is older than this library. Programs see a plain `QueenError`. */
+export class BrokerVersionError extends QueenError {}
+
 /** Too many messages are waiting to be sent. This one was not sent. */
 export class BufferFullError extends QueenError {
   override name = 'BufferFullError';
@@ -207,6 +210,7 @@ export class WaitsForKey extends Suspended {
 fixNames({
   ArgumentError,
   BrokerError,
+  BrokerVersionError,
   BufferFullError,
   ChildFailedError,
   JobFailedError,
@@ -224,6 +228,11 @@ fixNames({
   WaitTimeoutError,
   WaitsForKey,
 });
+
+/** Whether a caller that needs neither a broker nor a token, such as a transaction, may go on after a request's error. */
+export function isUnreachable(error: unknown): boolean {
+  return error instanceof QueenError && !(error instanceof BrokerVersionError);
+}
 
 /** Whether an error or a response says that the broker lacks a key, which only an operator can change. */
 export function lacksKey(result: unknown): boolean {

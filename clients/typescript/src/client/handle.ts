@@ -7,7 +7,6 @@ import { checkOptions, type Table } from '../base/options.js';
 import { MAX_TIMER_MS, now, pause } from '../base/time.js';
 import type { Call } from '../jobs/steps/api.js';
 import { isEnvelope } from '../jobs/task-queue.js';
-import { messagesOf } from '../protocol/compat.js';
 import type { RequestOptions } from '../protocol/http/transport.js';
 import { checkJobId, checkName, toStart, toStored, type Receipt } from '../protocol/message.js';
 import { toLine, type LogLine, type OutputEntry } from '../protocol/output.js';
@@ -18,7 +17,6 @@ import {
   type JobReport,
   type JobRequest,
   type JobStatus,
-  type JobStatusWithArgs,
   type RetryOptions,
   type UnreadMessage,
 } from '../protocol/status.js';
@@ -108,11 +106,8 @@ export class JobHandle<Result = unknown> {
     if (receipt?.stagedAt) this.#staged = receipt;
   }
 
-  /** With `withArgs`, the status has the job's arguments. */
-  status(options: StatusOptions): Promise<JobStatusWithArgs<Result>>;
-  /** The state is `staged` until the job has reached its queue. */
-  status(): Promise<JobStatus<Result>>;
-  async status(options: StatusOptions = {}): Promise<JobStatusWithArgs<Result>> {
+  /** The state is `staged` until the job has reached its queue. With `withArgs`, the status has the job's arguments. */
+  async status(options: StatusOptions = {}): Promise<JobStatus<Result>> {
     const { withArgs } = checkOptions('status', options, STATUS, this.#producer.warn);
     return this.#request('read', { ...this.#producer.requestOptions(), withArgs });
   }
@@ -223,7 +218,7 @@ export class JobHandle<Result = unknown> {
     const options = this.#producer.requestOptions();
     await this.#untilQueued(options.deadline, options);
     const listing = (await this.#producer.steps(this.queue, this.jobId)) ?? this.#notFound();
-    return messagesOf(listing).map(({ id, topic, value }) => ({ id, topic, value }));
+    return listing.messages!.map(({ id, topic, value }) => ({ id, topic, value }));
   }
 
   /** Names the job and its queue. */
@@ -290,7 +285,7 @@ export class JobHandle<Result = unknown> {
     }
   }
 
-  async #request(action: JobAction, options: JobRequest): Promise<JobStatusWithArgs<Result>> {
+  async #request(action: JobAction, options: JobRequest): Promise<JobStatus<Result>> {
     const staged = this.#staged;
     const job = (await this.#producer.job(this.queue, this.jobId, action, options)) as JobReport<Result> | undefined;
     if (!job) return staged ? STAGED : this.#notFound();

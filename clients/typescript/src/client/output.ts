@@ -1,7 +1,7 @@
 // Reads the logs of jobs, and the values of many with one long poll.
-import { BrokerError, QueenError } from '../base/errors.js';
+import { BrokerError } from '../base/errors.js';
 import { pause } from '../base/time.js';
-import { featuresOf, ignoreUnknownJob, isUnknownRoute, requireFeature, tooOldFor } from '../protocol/compat.js';
+import { ignoreUnknownJob } from '../protocol/http/response.js';
 import { objectWith } from '../protocol/http/shapes.js';
 import type { RequestOptions, Transport } from '../protocol/http/transport.js';
 import { jobPath } from '../protocol/message.js';
@@ -37,7 +37,6 @@ export class OutputReader implements OutputSource {
 
   /** A job that cannot be read must not fail the poll that it would share. */
   async open({ queue, jobId }: OutputPosition, signal: AbortSignal): Promise<boolean> {
-    requireFeature(await featuresOf(this.#transport, { signal }), 'output', 'output');
     const path = `${jobPath(queue, jobId)}/output?after=${Number.MAX_SAFE_INTEGER}`;
     return !!(await this.#transport.request(path, { signal, expect: objectWith('entries') }).catch(ignoreUnknownJob));
   }
@@ -64,7 +63,6 @@ export class OutputReader implements OutputSource {
 
   async lines(queue: string, jobId: string): Promise<StoredLine[] | undefined> {
     const request = { ...this.#options(), expect: objectWith('lines') };
-    requireFeature(await featuresOf(this.#transport, request), 'output', 'logs');
     const lines: (StoredLine & { offset: number })[] = [];
     for (let pages = 0; pages < MAX_LOG_PAGES; pages++) {
       const path = `${jobPath(queue, jobId)}/log?after=${lines.at(-1)?.offset ?? 0}`;
@@ -104,7 +102,7 @@ export class OutputReader implements OutputSource {
       return results.length > 0;
     } catch (error) {
       if (signal.aborted) return false;
-      for (const reader of readers) reader.reject(isUnknownRoute(error) ? new QueenError(tooOldFor('output')) : error);
+      for (const reader of readers) reader.reject(error);
       return true;
     } finally {
       this.#request = undefined;

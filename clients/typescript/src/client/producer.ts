@@ -6,7 +6,7 @@ import type { Logger, Warn } from '../base/logger.js';
 import type { Checked } from '../base/options.js';
 import { now } from '../base/time.js';
 import type { Registry } from '../jobs/registry.js';
-import { featuresOf, ignoreUnknownJob, lacksRoute, requireFeature, requireRepair } from '../protocol/compat.js';
+import { ignoreUnknownJob } from '../protocol/http/response.js';
 import { objectWith } from '../protocol/http/shapes.js';
 import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from '../protocol/http/transport.js';
 import {
@@ -22,7 +22,7 @@ import type { OutputSource } from '../protocol/output.js';
 import { Queues } from '../protocol/queues.js';
 import { checkTransactional, stage, toFunction, type SqlConnection } from '../protocol/sql.js';
 import type { JobAction, JobPost, JobReport, JobRequest } from '../protocol/status.js';
-import { MAX_WAIT_MS, type ChildRow, type StepResponse } from '../protocol/steps.js';
+import { LISTING_PATH, MAX_WAIT_MS, type ChildRow, type StepResponse } from '../protocol/steps.js';
 import { Tenant } from '../protocol/tenant.js';
 import { Outbox } from './outbox.js';
 import { OutputReader } from './output.js';
@@ -182,7 +182,7 @@ export class Producer {
   /** Lists the records of a job, unless it is forgotten. `uid` names it also after its id has been used again. */
   async steps(queue: string, jobId: string, uid?: string): Promise<StepResponse | undefined> {
     if (this.interceptor) return this.interceptor.steps(queue, jobId, uid);
-    const path = `${jobPath(queue, jobId)}/steps?version=2&sagas=true${uid ? `&uid=${encodeURIComponent(uid)}` : ''}`;
+    const path = `${jobPath(queue, jobId)}${LISTING_PATH}${uid ? `?uid=${encodeURIComponent(uid)}` : ''}`;
     const request = { ...this.requestOptions(), expect: objectWith('steps') };
     return this.request<StepResponse>(path, request).catch(ignoreUnknownJob);
   }
@@ -201,13 +201,7 @@ export class Producer {
     const [route, name, body] = post;
     const path = `${jobPath(queue, jobId)}/${route}/${encodeURIComponent(name)}`;
     const request = { ...options, body, expect: objectWith('stored') };
-    try {
-      return (await this.request<{ stored: boolean }>(path, request)).stored;
-    } catch (error) {
-      if (route === 'start' && lacksRoute(error))
-        requireFeature(await featuresOf(this.transport, options), 'entities', 'start');
-      return ignoreUnknownJob(error);
-    }
+    return (await this.request<{ stored: boolean }>(path, request).catch(ignoreUnknownJob))?.stored;
   }
 
   /** Reads or changes a tracked job. Returns `undefined` if the broker does not know it. */
@@ -215,9 +209,6 @@ export class Producer {
     if (this.interceptor) return this.interceptor.job(queue, jobId, action, options);
     const { repair, due, withArgs } = options;
     const body = (repair ?? due) && JSON.stringify(repair ?? due);
-    if (repair) requireRepair(await featuresOf(this.transport, options), repair);
-    if (due) requireFeature(await featuresOf(this.transport, options), 'reschedule', 'reschedule');
-    if (withArgs) requireFeature(await featuresOf(this.transport, options), 'jobData', 'withArgs');
     let { waitMs = 0 } = options;
     if (++this.#waits > MAX_CONNECTIONS / 2) waitMs = Math.min(waitMs, CROWDED_WAIT_MS);
     const method = ({ read: 'GET', cancel: 'DELETE', retry: 'POST', reschedule: 'POST' } as const)[action];
@@ -269,13 +260,13 @@ export class Producer {
   }
 
   async #stage(connection: SqlConnection, message: Message, job: OutgoingJob): Promise<Receipt> {
-    checkTransactional(connection, message, this.warn);
+    checkTransactional(connection, message.json, this.warn);
     if (this.interceptor) return this.interceptor.store(message, job);
     const run = toFunction(connection);
     const tenant = await this.#tenant.get();
     await this.#checks.tryToCreate(message.queue);
     if (message.hasChosenJobId) await this.checkJobId(message.queue);
-    return { id: message.id, duplicate: false, jobId: message.jobId, stagedAt: await stage(run, message, tenant) };
+    return { id: message.id, duplicate: false, jobId: message.jobId, stagedAt: await stage(run, message.json, tenant) };
   }
 }
 

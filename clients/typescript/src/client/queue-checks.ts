@@ -1,9 +1,8 @@
 // Prepares a queue for this process's messages, and finds out if it would not protect them.
-import { describe, hasStatus, QueenError } from '../base/errors.js';
+import { describe, hasStatus, isUnreachable, QueenError } from '../base/errors.js';
 import { warnOnce, type Logger, type Warn } from '../base/logger.js';
 import { now } from '../base/time.js';
 import type { Registry } from '../jobs/registry.js';
-import { lacksRoute } from '../protocol/compat.js';
 import type { RequestOptions } from '../protocol/http/transport.js';
 import {
   IMPLICIT_QUEUE,
@@ -24,8 +23,8 @@ export class QueueChecks {
   readonly #warn: Warn;
   readonly #nextAttempts = new Map<string, number>();
   readonly #created = new Set<string>();
-  /** The cumulative task queues, as they were last read. */
-  readonly #cumulative = new Map<string, QueueSettings>();
+  /** The task queues that were cumulative when they were last read. */
+  readonly #cumulative = new Set<string>();
   readonly #targets = new Set<string>();
 
   constructor(queues: Queues, registry: Registry, log: Logger) {
@@ -52,7 +51,7 @@ export class QueueChecks {
         ...declaration.options,
       };
       const settings = await this.#queues.declare({ queue, defaults }, request);
-      if (isCumulative(settings) && this.#registry.hasTasks(queue)) this.#cumulative.set(queue, settings);
+      if (isCumulative(settings) && this.#registry.hasTasks(queue)) this.#cumulative.add(queue);
       if (wantsEncryption && !settings.encryptionEnabled) {
         this.#warn(
           `queue ${queue} is not encrypted, so its payloads are readable until a worker or an operator applies ` +
@@ -70,7 +69,7 @@ export class QueueChecks {
       if (this.#registry.hasHooks(queue)) await this.#queues.subscribe(queue, request);
     } catch (error) {
       // A write-only token may push, but may not read or create a queue.
-      if (!lacksRoute(error)) throw error;
+      if (!hasStatus(error, 403)) throw error;
       const cause = describe(error);
       if (!wantsEncryption) this.#log.info(`cannot check that queue ${queue} exists: ${cause}`);
       else this.#warn(`cannot check that queue ${queue} is encrypted, so its payloads may be readable: ${cause}`);
@@ -83,22 +82,18 @@ export class QueueChecks {
   }
 
   /**
-   * Follows `create`. Returns an error if no worker will make the queue track its jobs.
-   * A cumulative queue is read each time, because a group or an operator may have come since.
+   * Follows `create`. Returns an error if the queue cannot track a job.
+   * A cumulative queue is read each time, because a worker or an operator may have changed it.
    */
   async jobIdError(queue: string): Promise<QueenError | undefined> {
     if (!this.#cumulative.has(queue)) return undefined;
     await this.#attempt(`check that queue ${queue} tracks jobs`, async () => {
-      const settings = await this.#read(queue);
-      if (isCumulative(settings)) this.#cumulative.set(queue, settings);
-      else this.#cumulative.delete(queue);
+      if (!isCumulative(await this.#read(queue))) this.#cumulative.delete(queue);
     });
-    const group = this.#cumulative.get(queue)?.consumerGroups?.[0];
-    if (group === undefined) return undefined;
+    if (!this.#cumulative.has(queue)) return undefined;
     return new QueenError(
-      `queue ${queue} would ignore the job id and run each repetition, because it keeps its cumulative acks for the ` +
-        `group ${group}; declare the option ackMode as individual, with app.queue(..., { ackMode: 'individual' }), ` +
-        'and start a worker to apply it',
+      `queue ${queue} has cumulative acks, so it cannot track a job; declare the option ackMode as individual, ` +
+        "with app.queue(..., { ackMode: 'individual' }), and start a worker to apply it",
     );
   }
 
@@ -126,7 +121,7 @@ export class QueueChecks {
     try {
       if (now() >= (this.#nextAttempts.get(action) ?? -Infinity)) await request();
     } catch (error) {
-      if (!(error instanceof QueenError) || hasStatus(error, 400)) throw error;
+      if (!isUnreachable(error) || hasStatus(error, 400)) throw error;
       this.#nextAttempts.set(action, now() + OUTAGE_PAUSE_MS);
       this.#log.warn(`cannot ${action}: ${describe(error)}`);
     }

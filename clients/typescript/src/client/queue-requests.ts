@@ -2,7 +2,7 @@
 import type { Logger } from '../base/logger.js';
 import type { Registry } from '../jobs/registry.js';
 import { isEnvelope } from '../jobs/task-queue.js';
-import { featuresOf, isNotFound, readCounts, requireFeature, type Feature } from '../protocol/compat.js';
+import { isNotFound } from '../protocol/http/response.js';
 import { objectWith } from '../protocol/http/shapes.js';
 import { queuePath } from '../protocol/queues.js';
 import { toStatus, type JobReport, type QueueCounts } from '../protocol/status.js';
@@ -13,7 +13,7 @@ import type { Producer } from './producer.js';
 import type {
   FindOptions,
   FoundJob,
-  JobQuery,
+  JobFilter,
   JobSearch,
   JobWithArgs,
   QueueBackend,
@@ -27,7 +27,7 @@ const MAX_PAGE = 1000; // the broker's limit
 /** How long a broker may take for a purge or a page of retries. A guess. */
 const WORK_MS = 60_000;
 
-export const NO_JOBS: Required<QueueCounts> = {
+export const NO_JOBS: QueueCounts = {
   running: 0,
   waiting: 0,
   ready: 0,
@@ -43,8 +43,6 @@ export const NO_JOBS: Required<QueueCounts> = {
 /** Stands in for every response about a declared queue that does not exist yet. */
 const UNUSED = {
   ...NO_JOBS,
-  pending: 0,
-  processing: 0,
   paused: false,
   jobs: [],
   replayed: 0,
@@ -93,10 +91,7 @@ export class QueueRequests implements QueueBackend {
     return {
       counts: () => this.#countsOf(name),
       deadLetters: (limit) => this.#deadLetters(new URLSearchParams(filter), limit),
-      retryFailed: async (to) => {
-        if (to !== undefined) await this.#require('replayToGroup', 'replaying to another group');
-        return this.#changeAll('dlq/replay', 'replayed', { ...filter, toGroup: to ?? true });
-      },
+      retryFailed: (to) => this.#changeAll('dlq/replay', 'replayed', { ...filter, toGroup: to ?? true }),
       clearFailed: () => this.#changeAll('dlq/delete', 'deleted', filter),
       seek: async (timestamp) => {
         const response = await this.#request(`${path}/seek`, 'success', timestamp ? { timestamp } : { toEnd: true });
@@ -104,7 +99,6 @@ export class QueueRequests implements QueueBackend {
           this.#log.warn(`queue ${this.#name} has no partition, so the seek of group ${name} has no effect`);
       },
       seekPartition: async (partition, offset) => {
-        await this.#require('seekToOffset', 'seeking to an offset');
         const target = `${path}/partitions/${encodeURIComponent(partition)}/seek`;
         return (await this.#send<{ targetOffset: number }>(target, 'targetOffset', { offset })).targetOffset;
       },
@@ -130,12 +124,10 @@ export class QueueRequests implements QueueBackend {
   }
 
   async removeWaiting(): Promise<number> {
-    await this.#require('jobCounts', 'removing waiting jobs');
     return (await this.#request<{ removed: number }>(`${this.#path}/remove-waiting`, 'removed', {})).removed;
   }
 
   async removeMatching({ unfinished, dryRun, ...search }: RemoveOptions): Promise<Removal> {
-    if (unfinished) await this.#require('removeUnfinished', 'removing unfinished jobs');
     const fields = { dryRun, ...(unfinished && { unfinished }) };
     const pages: Removal[] = [];
     for await (const page of this.#scan<Removal>('remove-matching', search, fields)) pages.push(page);
@@ -154,18 +146,15 @@ export class QueueRequests implements QueueBackend {
 
   async counts(): Promise<QueueCounts> {
     await this.#pointToGroups();
-    const counts = { ...(await readCounts((suffix, field) => this.#request(this.#path + suffix, field))) };
+    const counts = { ...(await this.#request<QueueCounts>(`${this.#path}/counts`, 'waiting')) };
     for (const name of Object.keys(counts)) if (!(name in NO_JOBS)) Reflect.deleteProperty(counts, name);
     return counts;
   }
 
-  async jobs({ state, task, withArgs }: JobQuery, limit: number): Promise<JobWithArgs[]> {
+  async jobs({ state, task, withArgs }: JobFilter, limit: number): Promise<JobWithArgs[]> {
     type Page = { jobs: StoredJob[]; next?: string | null };
     const query = new URLSearchParams({ ...(state && { state }), ...(task !== undefined && { taskName: task }) });
-    if (withArgs) {
-      await this.#require('allJobs', 'listing jobs with their arguments');
-      query.set('all', 'true');
-    }
+    if (withArgs) query.set('all', 'true');
     await this.#pointToGroups();
     const listed: JobWithArgs[] = [];
     for (;;) {
@@ -196,7 +185,6 @@ export class QueueRequests implements QueueBackend {
 
   async *#scan<Found>(route: string, { args, task: taskName, progress }: JobSearch, fields: object) {
     type Page = Found & { examined: number; unreadable?: number; next?: string | null };
-    await this.#require('jobSearch', 'searching jobs');
     let examined = 0;
     let after: string | null | undefined;
     do {
@@ -219,7 +207,6 @@ export class QueueRequests implements QueueBackend {
   }
 
   async #countsOf(group: string): Promise<GroupCounts> {
-    await this.#require('groups', 'the counts of a group');
     const path = `${this.#path}/counts?group=${encodeURIComponent(group)}`;
     const { waiting, running, ready, dead, lagSeconds } = await this.#request<GroupCounts>(path, 'lagSeconds');
     return { waiting, running, ready, dead, lag: waiting + running, lagSeconds };
@@ -245,10 +232,6 @@ export class QueueRequests implements QueueBackend {
       `queue ${this.#name} has the consumer groups ${groups.join(', ')}, which its own counts, jobs and ` +
         `clearFailed leave out; use its group('${groups[0]}')`,
     );
-  }
-
-  async #require(feature: Feature, purpose: string): Promise<void> {
-    requireFeature(await featuresOf(this.#producer.transport, this.#producer.requestOptions()), feature, purpose);
   }
 
   async #changeAll<Field extends string>(path: string, field: Field, filter: object): Promise<number> {

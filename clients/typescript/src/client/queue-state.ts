@@ -8,6 +8,8 @@ export interface JobFilter {
   task?: string;
   /** The most jobs to return. The default is 100. */
   limit?: number;
+  /** Adds each job's arguments, and the untracked jobs that are unfinished or dead. */
+  withArgs?: boolean;
 }
 
 /** A job in the result of `Queue.jobs`. */
@@ -19,15 +21,7 @@ export type JobWithArgs = JobStatus & {
   readonly jobId?: string;
   /** The task's name, unless the message is a plain push. */
   readonly task?: string;
-  /** As JSON. Missing if the broker can no longer read them. */
-  readonly args?: Record<string, unknown>;
 };
-
-/** The options of `Queue.jobs`. */
-export interface JobQuery extends JobFilter {
-  /** Adds each job's arguments, and the untracked jobs that are unfinished or dead. */
-  withArgs?: boolean;
-}
 
 /** Selects jobs by their payloads, whether or not they are tracked. */
 export interface JobSearch {
@@ -94,7 +88,7 @@ export interface QueueBackend {
   removeMatching(options: RemoveOptions): Eventually<Removal>;
   find(options: FindOptions, limit: number): Promise<FoundJob[]>;
   counts(): Eventually<QueueCounts>;
-  jobs(filter: JobQuery, limit: number): Promise<JobWithArgs[]>;
+  jobs(filter: JobFilter, limit: number): Promise<JobWithArgs[]>;
   workers(): Eventually<WorkerInfo[]>;
   retryFailed(task?: string): Eventually<number>;
   clearFailed(task?: string): Eventually<number>;

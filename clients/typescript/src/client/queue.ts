@@ -9,7 +9,6 @@ import type {
   FindOptions,
   FoundJob,
   JobFilter,
-  JobQuery,
   JobSearch,
   JobWithArgs,
   ListedJob,
@@ -19,9 +18,9 @@ import type {
   WorkerInfo,
 } from './queue-state.js';
 
-const FAILED_FILTER: Table<Pick<JobQuery, 'task'>> = { task: 'string' };
+const FAILED_FILTER: Table<Pick<JobFilter, 'task'>> = { task: 'string' };
 
-const JOB_FILTER: Table<JobQuery> = { ...FAILED_FILTER, state: 'string', limit: 'number', withArgs: 'boolean' };
+const JOB_FILTER: Table<JobFilter> = { ...FAILED_FILTER, state: 'string', limit: 'number', withArgs: 'boolean' };
 
 const SEARCH: Table<JobSearch> = { args: 'object', task: 'string', progress: 'function' };
 
@@ -100,8 +99,8 @@ export class Queue {
   /** Lists tracked jobs, newest first. */
   jobs(filter?: JobFilter & { withArgs?: false }): Promise<ListedJob[]>;
   /** With `withArgs`, it also lists untracked jobs, and each job has its arguments. */
-  jobs(filter: JobQuery): Promise<JobWithArgs[]>;
-  async jobs(filter: JobQuery = {}): Promise<JobWithArgs[]> {
+  jobs(filter: JobFilter): Promise<JobWithArgs[]>;
+  async jobs(filter: JobFilter = {}): Promise<JobWithArgs[]> {
     const { limit = 100 } = checkOptions('jobs', filter, JOB_FILTER, this.#app.producer.warn);
     checkInteger('limit', limit, 1);
     return this.#backend.jobs(filter, limit);

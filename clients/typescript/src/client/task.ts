@@ -13,10 +13,10 @@ import {
   type Batch,
   type Handler,
   type HandlerOptions,
-  type JobWithOutput,
+  type RunningJob,
   type Workflow,
 } from '../jobs/job.js';
-import { HOOK, type DeclaredHook, type EndedJobHook, type HookOptions } from '../jobs/hooks.js';
+import { HOOK, type DeclaredHook, type FailureHook, type HookOptions } from '../jobs/hooks.js';
 import type { Registry } from '../jobs/registry.js';
 import type { Call } from '../jobs/steps/api.js';
 import { isObject, type Envelope } from '../jobs/task-queue.js';
@@ -33,8 +33,6 @@ export interface TaskOptions<Args = object> extends HandlerOptions {
   queue?: string;
   /** Enqueueing returns a `JobHandle`, and the broker stores the handler's return value. */
   track?: boolean;
-  /** If false, a step whose failure the handler has caught runs again after each retry or wait. The default is true. */
-  saveFailures?: boolean;
   /** A tracked job that has started becomes a dead letter after any failure, crash or interruption. */
   atMostOnce?: boolean;
   /** Returns the job's partition, to which the queue's `limitPerKey` and `Throttled` apply. */
@@ -54,22 +52,16 @@ export interface TaskOptions<Args = object> extends HandlerOptions {
 }
 
 /** The options of `App.workflow`. */
-export interface WorkflowOptions<Args = object> extends Omit<
-  TaskOptions<Args>,
-  'track' | 'saveFailures' | 'atMostOnce'
-> {
-  /** The classes for which `instanceof` works on a step's error, apart from the built-in ones and the library's. */
-  errors?: readonly ErrorClass[];
+export interface WorkflowOptions<Args = object> extends Omit<TaskOptions<Args>, 'track' | 'atMostOnce'> {
+  /**
+   * The classes for which `instanceof` works on a step's error, apart from the built-in ones and the library's. With an
+   * object such as `{ CardDeclined }`, the keys are stored, so a minifier may rename the classes.
+   */
+  errors?: readonly ErrorClass[] | Readonly<Record<string, ErrorClass>>;
   /** A cancellation or a lost lease interrupts the running steps at once, instead of giving them the grace period. */
   interruptible?: boolean;
   /** The least priority of a job after a wait, and of its children. With 1, the jobs that have begun go first. */
   resumePriority?: number;
-}
-
-/** The options that `App.workflow` accepts: `WorkflowOptions`, whose `errors` may also be an object. */
-export interface WorkflowDeclaration<Args = object> extends Omit<WorkflowOptions<Args>, 'errors'> {
-  /** With an object such as `{ CardDeclined }`, the keys are stored, so a minifier may rename the classes. */
-  errors?: readonly ErrorClass[] | Readonly<Record<string, ErrorClass>>;
 }
 
 /** The options of tasks and workflows for which an App can have its own defaults. */
@@ -110,12 +102,11 @@ const ANY_TASK = {
 export const TASK: Table<TaskOptionsWithSchema> = {
   ...ANY_TASK,
   track: 'boolean',
-  saveFailures: 'boolean',
   atMostOnce: 'boolean',
   batch: BATCH,
 };
 
-export const WORKFLOW: Table<WorkflowDeclaration> = {
+export const WORKFLOW: Table<WorkflowOptions> = {
   ...ANY_TASK,
   errors: 'other',
   interruptible: 'boolean',
@@ -148,8 +139,8 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     options: DeclaredOptions,
     registry: Registry,
     producer: Producer,
-    handle?: (args: never, job: JobWithOutput) => unknown,
-    errors?: WorkflowDeclaration['errors'],
+    handle?: (args: never, job: RunningJob) => unknown,
+    errors?: WorkflowOptions['errors'],
   ) {
     const { queue = 'default', key, aliases = [], otherQueues = [], formerQueues = [], retryOn, noRetryOn } = options;
     checkLists({ aliases, otherQueues, formerQueues }, 'string');
@@ -198,11 +189,6 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     return new Schedules<Args>(this.#producer, this.queue, this.name, (args, options) =>
       this.#toSchedule(args, options),
     );
-  }
-
-  // A program may keep data of its own under this name.
-  set schedules(value: Schedules<Args>) {
-    Object.defineProperty(this, 'schedules', { value, writable: true, enumerable: true, configurable: true });
   }
 
   /** Resolves when the broker has stored the job. */
@@ -259,12 +245,12 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
   }
 
   /** Adds a function that a worker runs at least once for each job of this task that ends as dead or cancelled. */
-  onFailure(hook: EndedJobHook<Received>, options: HookOptions = {}): void {
+  onFailure(hook: FailureHook<Received>, options: HookOptions = {}): void {
     const { compensates } = checkOptions('onFailure', options, HOOK, this.#producer.warn);
     if (compensates && !this.#options.track) {
       throw new TypeError(`task ${this.name} must be tracked to have a hook that compensates`);
     }
-    this.#registry.addHook({ call: hook as EndedJobHook, compensates }, this.#hooks, this.#queues);
+    this.#registry.addHook({ call: hook as FailureHook, compensates }, this.#hooks, this.#queues);
   }
 
   /** `checked` is the outcome of an asynchronous schema. Any other has thrown already. */
@@ -319,17 +305,17 @@ function checkLists(lists: Record<string, unknown>, type: 'string' | 'function')
 
 function toHandler(
   name: string,
-  handle: (args: never, job: JobWithOutput) => unknown,
+  handle: (args: never, job: RunningJob) => unknown,
   options: DeclaredOptions,
   workflow?: Workflow,
 ): Omit<Handler, 'warn'> {
   const { schema, track, retryOn, noRetryOn } = options;
-  const argsOf = (job: JobWithOutput) => (job.payload as Envelope).args;
+  const argsOf = (job: RunningJob) => (job.payload as Envelope).args;
   const converted = schema && argumentsOf(name, schema, workflow !== undefined);
   const runOne = converted
-    ? async (job: JobWithOutput) => handle((await converted(job as Attempt, argsOf(job))) as never, job)
-    : (job: JobWithOutput) => handle(argsOf(job) as never, job);
-  const runBatch = async (call: JobWithOutput) => {
+    ? async (job: RunningJob) => handle((await converted(job as Attempt, argsOf(job))) as never, job)
+    : (job: RunningJob) => handle(argsOf(job) as never, job);
+  const runBatch = async (call: RunningJob) => {
     const jobs = await withArguments(call as Attempt, converted && ((job) => converted(job, argsOf(job))));
     return jobs.length > 0 ? handle(jobs as never, call) : undefined;
   };
@@ -344,7 +330,6 @@ function toHandler(
     interruptible: options.interruptible,
     batch,
   };
-  const repeatsFailures = !workflow && options.saveFailures === false;
   const atMostOnce = !workflow && options.atMostOnce;
-  return { run, policy, storesResult: track, workflow, repeatsFailures, atMostOnce, retries, forbidsRetry };
+  return { run, policy, storesResult: track, workflow, atMostOnce, retries, forbidsRetry };
 }

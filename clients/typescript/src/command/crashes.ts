@@ -5,15 +5,14 @@ import type { Registry } from '../jobs/registry.js';
 const STOP_HOOKS_MS = 5000;
 
 /** A standing listener for `uncaughtException` would make Sentry, and any other that looks for one, not exit. */
-export function delayCrashes(registry: Partial<Registry> = {}): void {
+export function delayCrashes(registry: Registry): void {
   const { onCrash } = registry;
   const isHandled = () =>
     process.listenerCount('uncaughtException') > 0 || process.hasUncaughtExceptionCaptureCallback();
   registry.stopsOnRejection = () => !isHandled() && process.listenerCount('unhandledRejection') === 0;
   let isStopping = false;
   process.on('uncaughtExceptionMonitor', (error) => {
-    // The module may bundle an older library, which has no such set.
-    if (isHandled() || !onCrash?.size) return;
+    if (isHandled() || onCrash.size === 0) return;
     process.once('uncaughtException', () => undefined);
     // Only the first is logged, as in a crash. If standard error is closed, logging causes the next one.
     if (isStopping) return;

@@ -10,6 +10,7 @@ import { defaultLogger } from '../base/logger.js';
 import { pause, within } from '../base/time.js';
 import { PermanentError, Postpone, Throttled, type RunningJob } from '../index.js';
 import { DelayingError } from '../jobs/outcome.js';
+import { USER_AGENT } from '../protocol/http/settings.js';
 import type { Worker } from '../worker/worker.js';
 import { Output, toInput } from './exchange.js';
 
@@ -32,7 +33,11 @@ export class Endpoint {
 
   constructor(url: URL, secret?: string) {
     this.#url = url;
-    this.#headers = { 'content-type': 'application/json', ...(secret && { authorization: `Bearer ${secret}` }) };
+    this.#headers = {
+      'content-type': 'application/json',
+      'user-agent': USER_AGENT,
+      ...(secret && { authorization: `Bearer ${secret}` }),
+    };
   }
 
   /** Pauses the worker while the endpoint is down, until `stop` is aborted. At first it counts as down. */

@@ -1,7 +1,7 @@
 // A worker whose handler is a command or an HTTP endpoint.
-import { readFileSync } from 'node:fs';
 import { toTime } from '../base/durations.js';
 import type { Checked } from '../base/options.js';
+import { readTextFile } from '../base/text-file.js';
 import { internalsOf } from '../client/internals.js';
 import { App, type HandlerOptions, type RunningJob, type WorkOptions } from '../index.js';
 import { onStopRequest } from '../worker/common/signals.js';
@@ -76,17 +76,15 @@ function toUrl(text: string): URL {
 }
 
 function readSecret(file?: string): string | undefined {
-  const secret = (file ? readText(file) : process.env.QUEEN_HANDLER_SECRET)?.trim();
+  const secret = (file ? readSecretFile(file) : process.env.QUEEN_HANDLER_SECRET)?.trim();
   if (secret !== undefined && !/^[!-~]+$/.test(secret))
     throw new UsageError('the secret must be one word of printable ASCII');
   return secret;
 }
 
-/** Some editors and shells write UTF-16. */
-function readText(file: string): string {
+function readSecretFile(file: string): string {
   try {
-    const bytes = readFileSync(file);
-    return new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8').decode(bytes);
+    return readTextFile(file);
   } catch (error) {
     throw new UsageError(`cannot read the secret: ${(error as Error).message}`);
   }

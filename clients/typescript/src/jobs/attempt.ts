@@ -9,7 +9,6 @@ import type { Duration, Time } from '../base/durations.js';
 import { describe, lacksKey, StepError } from '../base/errors.js';
 import { reject, type Logger, type Warn } from '../base/logger.js';
 import { checkOptions, toMs } from '../base/options.js';
-import { StepDialect, type Features } from '../protocol/compat.js';
 import { idempotencyKey, type MessageIds, type Resets } from '../protocol/identity.js';
 import { RENEW, type StepLink, type StepRequest, type StepResponse } from '../protocol/steps.js';
 import {
@@ -69,8 +68,6 @@ export interface PoppedMessage extends MessageIds {
   interrupted?: true;
   /** Set on the last delivery of a message that has lost a lease before. It may crash its worker, so it runs alone. */
   lastDelivery?: true;
-  /** Set if the broker lacks the encryption key, so that `data` is still encrypted. */
-  undecryptable?: true;
   jobId?: string;
   /** Set if the broker has stored steps for the job. */
   hasSteps?: true;
@@ -91,7 +88,6 @@ export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | 'ba
     | 'enqueued'
     | 'hasSteps'
     | 'hasRetries'
-    | 'features'
     | 'isWorkflow'
     | 'finishesSteps'
     | 'isOrdered'
@@ -115,7 +111,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   readonly queue: string;
   readonly task?: string;
   readonly partition: string;
-  readonly offset?: number;
+  readonly offset: number;
   readonly payload: unknown;
   readonly headers: Readonly<Record<string, unknown>>;
   /** The unparsed value of `enqueuedAt`. Few handlers read that, so its `Date` is created on demand. */
@@ -130,8 +126,6 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
    * `failures`.
    */
   readonly hasRetries: boolean;
-  /** The features of the broker that has delivered the job. */
-  readonly features: Features;
   readonly isWorkflow: boolean;
   /**
    * Whether running steps have the worker's grace period to finish after a cancellation or a lost lease. That is so in
@@ -187,7 +181,6 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   #resets?: Resets;
   #steps?: Steps;
   #output?: JobOutput;
-  #dialect?: StepDialect;
   /**
    * The controller of `attemptSignal`. It is created on first use, because it costs more than the rest of an empty job.
    */
@@ -210,7 +203,6 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     this.lastAttempt = data.lastAttempt;
     this.hasSteps = data.hasSteps;
     this.hasRetries = data.hasRetries;
-    this.features = data.features;
     this.isWorkflow = data.isWorkflow;
     this.finishesSteps = data.finishesSteps;
     this.isOrdered = data.isOrdered;
@@ -238,11 +230,6 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   /** The writer of the job's stored log, and of the values of `write`. */
   get [OUTPUT](): JobOutput {
     return (this.#output ??= new JobOutput(this, this.#link));
-  }
-
-  /** Adapts the requests for steps to the broker's version. */
-  get dialect(): StepDialect {
-    return (this.#dialect ??= new StepDialect(this.features));
   }
 
   /**
@@ -330,8 +317,8 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     // A request is a kind and a text. The kind `overrun` goes only to the worker, and asks it to end the attempt.
     if (request[0] === 'overrun') this.overrun ??= request[1];
     const response = await this.#link(...request);
-    // A broker without the encryption key responds with `lost`, to stop older libraries. The lease is still valid, so
-    // the handler must not be interrupted below.
+    // A broker without the encryption key responds with `lost`. The lease is still valid, so the handler must not be
+    // interrupted below.
     if (lacksKey(response)) return response;
     const { status, restarts, forgotten } = response;
     // The listing of the job's steps has these counts.

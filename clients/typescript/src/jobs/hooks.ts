@@ -28,6 +28,8 @@ export interface FailedJob<Args = Record<string, unknown>> {
   readonly uncertain: readonly string[];
   /** The waits that have timed out. Their value in `steps` is null. */
   readonly timedOut: readonly string[];
+  /** The job's children, by the names of their steps. For a hook that compensates, all have stopped. */
+  readonly children: Readonly<Record<string, InvokedChild>>;
   /** Whether the job has been retried, or a newer job with its `jobId` may have started. */
   readonly superseded: boolean;
   /** Returns what `job.idempotencyKey` has returned in the job. */
@@ -46,15 +48,6 @@ export interface InvokedChild {
   readonly error?: string;
 }
 
-/** The job that a failure hook receives. */
-export interface EndedJob<Args = Record<string, unknown>> extends FailedJob<Args> {
-  /** The job's children, by the names of their steps. For a hook that compensates, all have stopped. */
-  readonly children: Readonly<Record<string, InvokedChild>>;
-}
-
-/** A `FailureHook` that may also read the job's children. */
-export type EndedJobHook<Args = Record<string, unknown>> = (failed: EndedJob<Args>, job: Job) => unknown;
-
 /** The options of `onFailure`. */
 export interface HookOptions {
   /**
@@ -66,7 +59,7 @@ export interface HookOptions {
 
 /** A failure hook with its options, as the registry keeps it. */
 export interface DeclaredHook extends HookOptions {
-  readonly call: EndedJobHook;
+  readonly call: FailureHook;
 }
 
 /** The types of the options of `onFailure`, for `checkOptions`. */

@@ -34,11 +34,8 @@ export interface Job<Payload = unknown> extends JobSteps {
   /** The task's name, unless a consumer handles the message. */
   readonly task?: string;
   readonly partition: string;
-  /**
-   * The position of the message in its partition, from 0. `Group.seekPartition` takes it. Every job that a handler
-   * receives has one. It is optional only for programs that construct a `Job` themselves.
-   */
-  readonly offset?: number;
+  /** The position of the message in its partition, from 0. `Group.seekPartition` takes it. */
+  readonly offset: number;
   readonly payload: Payload;
   readonly headers: Readonly<Record<string, unknown>>;
   /** When the job was enqueued. For an occurrence of a schedule or a plain message, when it entered the queue. */
@@ -74,7 +71,7 @@ export interface EmitOptions {
   headers?: Record<string, unknown>;
 }
 
-/** A job in its handler, which receives it as a `JobWithOutput`. */
+/** The job that a handler receives. */
 export interface RunningJob<Payload = unknown> extends Job<Payload> {
   /** Pushes a message in the transaction that completes this job, or not at all. */
   emit(queue: string, payload: unknown, options?: EmitOptions): void;
@@ -88,10 +85,6 @@ export interface RunningJob<Payload = unknown> extends Job<Payload> {
    * another child.
    */
   race<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Winner<Branches>>;
-}
-
-/** The job that a handler receives. */
-export interface JobWithOutput<Payload = unknown> extends RunningJob<Payload> {
   /**
    * Appends a JSON value for `JobHandle.output`. The worker stores it in the background.
    * @throws StepError for a value over 64 KiB, past 16 MiB in all, in an untracked job, and in a workflow outside its
@@ -101,7 +94,7 @@ export interface JobWithOutput<Payload = unknown> extends RunningJob<Payload> {
 }
 
 /** The job that a workflow's handler receives. */
-export interface WorkflowJob<Args = object> extends JobWithOutput {
+export interface WorkflowJob<Args = object> extends RunningJob {
   /**
    * Starts the handler again with these arguments, and without its saved steps. It stays the same job, and keeps its
    * unread messages. Call it outside steps and races. The promise never resolves.
@@ -112,7 +105,7 @@ export interface WorkflowJob<Args = object> extends JobWithOutput {
 /** One of the jobs that a batch handler receives. It has no steps. */
 export interface BatchJob<Payload = unknown, Args = unknown> extends Omit<
   RunningJob<Payload>,
-  keyof JobSteps | 'batch' | 'race'
+  keyof JobSteps | 'batch' | 'race' | 'write'
 > {
   /** The task's arguments, unless a consumer handles the message. */
   readonly args: Args;
@@ -178,7 +171,7 @@ export interface Workflow {
 
 /** The code that a worker calls for a message, with the rules for its result and its errors. */
 export interface Handler {
-  readonly run: (job: JobWithOutput) => unknown;
+  readonly run: (job: RunningJob) => unknown;
   /** The application's function, which `run` calls. The worker checks whether it is a generator function. */
   readonly declared?: unknown;
   readonly policy: Policy;
@@ -188,10 +181,6 @@ export interface Handler {
   /** Whether a job becomes a dead letter instead of starting a second time. */
   readonly atMostOnce?: boolean;
   readonly warn: Warn;
-  /**
-   * Set by `saveFailures: false`. The failure of a step is then not saved, so that step runs again in every attempt.
-   */
-  readonly repeatsFailures?: boolean;
   /** Whether the task's options allow a retry after this error. */
   readonly retries?: (error: unknown) => boolean;
   /** Whether this error is in `noRetryOn`. */
@@ -220,7 +209,6 @@ export interface Subscription {
   readonly handlers?: readonly Handler[];
   readonly hasBatches?: boolean;
   readonly hasWorkflows?: boolean;
-  readonly hasAtMostOnce?: boolean;
   /**
    * The task names and aliases that the worker lists for this queue in its report to the broker.
    * - For a queue of jobs, these are the tasks that the worker runs.
@@ -233,8 +221,6 @@ export interface Subscription {
   readonly noticesOf?: string;
   /** For a queue of notices: whether the App has failure hooks of its own, which apply to every task. */
   readonly hasAppHooks?: boolean;
-  /** For a queue of notices: whether any of its hooks has the option `compensates`. */
-  readonly compensates?: boolean;
   /**
    * Whether a notice concerns a task that this program does not know. Such a notice may have to wait for another
    * worker, because during a deploy only the new code may have that task and its hooks.

@@ -4,12 +4,11 @@
 import { convert, type Schema } from '../base/arguments.js';
 import { lacksKey, Postpone, QueenError, WaitsForKey } from '../base/errors.js';
 import type { Warn } from '../base/logger.js';
-import { recordsHooks } from '../protocol/compat.js';
 import { idempotencyKey, originOf, type MessageIds } from '../protocol/identity.js';
 import { members, type ChildRow, type StepResponse } from '../protocol/steps.js';
 import type { Attempt } from './attempt.js';
 import { isGeneratorObject } from './generators.js';
-import type { DeclaredHook, EndedJob, FailedJob, InvokedChild } from './hooks.js';
+import type { DeclaredHook, FailedJob, InvokedChild } from './hooks.js';
 import { toPolicy, type Handler, type Job, type Subscription } from './job.js';
 import { isEnvelope, type TaskQueue } from './task-queue.js';
 import { isLateRecord } from './steps/race-names.js';
@@ -73,11 +72,8 @@ function waitForKey(error: unknown): never {
  * retried, `superseded` if a newer job has its id, and otherwise `saved`. Throws `Postpone` if the hooks must wait.
  */
 async function startHooks(job: Attempt, compensates: boolean): Promise<'saved' | 'superseded' | 'retried'> {
-  const notice = job.payload as Notice;
-  const { jobId } = notice;
-  // An older broker, for which `recordsHooks` is false, would reject the report, so it is skipped. A hook that
-  // compensates must not run without it, and fails instead.
-  if (!jobId || !(compensates || recordsHooks(notice))) return 'saved';
+  const { jobId } = job.payload as Notice;
+  if (!jobId) return 'saved';
   const { status, error } = await job.link('write', members({ op: 'hook', name: jobId, compensates }));
   if (status === 'saved' || status === 'superseded' || status === 'retried') return status;
   // `again` means that the hooks must wait. The pause is a quarter of the notice's age, so it grows during a long wait.
@@ -100,10 +96,6 @@ export class Notices implements Subscription {
     this.#tasks = tasks;
     this.#appHooks = appHooks;
     this.#producer = producer;
-  }
-
-  get compensates(): boolean {
-    return [...this.#tasks.hooks, ...this.#appHooks].some((hook) => hook.compensates);
   }
 
   get hasAppHooks(): boolean {
@@ -142,7 +134,7 @@ export class Notices implements Subscription {
   }
 
   /** Reads the outcome of each step that has exactly one child, as `job.invoke` has. `listing` has the job's steps. */
-  async #readChildren({ jobId, uid }: Notice, listing?: StepResponse): Promise<EndedJob['children']> {
+  async #readChildren({ jobId, uid }: Notice, listing?: StepResponse): Promise<FailedJob['children']> {
     const children: [string, InvokedChild][] = [];
     for (const list of listing?.children ?? []) {
       // A listing has only lists of children. The test for `name` just narrows the type.
@@ -159,7 +151,7 @@ export class Notices implements Subscription {
   }
 
   /** Builds the argument of the hooks from the notice, which is the payload of `job`, and the failed job's steps. */
-  async #read(job: Attempt, superseded: boolean, task?: string, schema?: Schema): Promise<EndedJob> {
+  async #read(job: Attempt, superseded: boolean, task?: string, schema?: Schema): Promise<FailedJob> {
     const notice = job.payload as Notice;
     const { jobId, uid, data, state, cause, attempts } = notice;
     const queue = this.noticesOf;
@@ -175,7 +167,7 @@ export class Notices implements Subscription {
     } catch {
       // Invalid arguments may be why the job has failed.
     }
-    const failed: EndedJob = {
+    const failed: FailedJob = {
       // The replay of a dead letter has a new `transactionId`, but the job keeps the id of its first message.
       id: notice.originalTransactionId ?? notice.transactionId,
       jobId: jobId ?? undefined,
@@ -194,8 +186,7 @@ export class Notices implements Subscription {
       uncertain: listing?.uncertain ?? [],
       timedOut: listing?.timedOut ?? [],
       superseded,
-      // A broker that is too old to stop children cannot list them for a hook either.
-      children: job.dialect.stopsChildren ? await this.#readChildren(notice, listing) : {},
+      children: await this.#readChildren(notice, listing),
       // A key derives from the job's first message, and from the listing's counts of restarts and forgotten steps.
       idempotencyKey: (name) => idempotencyKey(originOf(notice), listing, name),
     };

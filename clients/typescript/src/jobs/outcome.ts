@@ -118,9 +118,8 @@ export function afterSuspension({ wait, delayMs }: Outcome, response: StepRespon
   const mustRunAgain = status === 'saved' || status === 'cancelled' || (status === 'rejected' && name);
   if (mustRunAgain) return RELEASED;
   if (status !== 'rejected' && status !== 'failed') return undefined;
-  // Find a wait to name in the error. `await` has a list of them. The `wait` of an older broker has its own `name`,
-  // which replaces `CONTINUE` here, and a request to continue has none.
-  const [first] = wait!.op === 'await' ? wait!.waits : [{ name: CONTINUE, ...wait }];
+  // Find a wait to name in the error. `await` has a list of them, and a request to continue has none.
+  const [first] = wait!.op === 'await' ? wait!.waits : [{ name: CONTINUE }];
   // Without a wait, the job only had a step's back-off to pass. A queue that cannot suspend it can still postpone it.
   if (!first) return { status: 'postponed', delayMs };
   const failure = { error: `the job cannot wait for ${first.name}: ${error}`, errorType: 'StepError' };

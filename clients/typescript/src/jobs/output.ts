@@ -6,7 +6,6 @@
 // background.
 import { describe, StepError } from '../base/errors.js';
 import { now } from '../base/time.js';
-import { tooOldFor, type Features } from '../protocol/compat.js';
 import { REPLAY_PREFIX } from '../protocol/identity.js';
 import { toStored } from '../protocol/message.js';
 import type { LogLine } from '../protocol/output.js';
@@ -29,7 +28,6 @@ export const OUTPUT = Symbol('output');
 interface OutputJob {
   readonly attempt: number;
   readonly messageId: string;
-  readonly features: Features;
   readonly isWorkflow: boolean;
   readonly steps?: { readonly functions: { readonly isReplaying: boolean; readonly scope?: Scope } };
 }
@@ -60,7 +58,6 @@ export class JobOutput {
 
   /** Appends a value of `job.write`, under the name of the step that is writing. */
   write(value: unknown): void {
-    if (!this.#job.features.includes('output')) throw new StepError(tooOldFor('write'));
     const step = this.#step;
     if (step === undefined && this.#job.isWorkflow)
       throw new StepError(

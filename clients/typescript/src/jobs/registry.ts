@@ -203,8 +203,7 @@ export class Registry {
     const limits = limitsOf(declared ?? {});
     const isOrdered = own.ordering === 'partition';
     // An ordered queue with tasks or limits needs individual acks, unless the program has chosen a mode. That mode is
-    // sent among the defaults. If it were one of the options, a worker with an older library, whose declaration lacks
-    // it, would undo it.
+    // sent among the defaults, because the options are only what the program has chosen.
     const isImplied = isOrdered && !own.ackMode && (tasks !== undefined || Object.keys(limits).length > 0);
     const implied = isImplied ? ({ ackMode: 'individual' } as const) : {};
     // A `keyed` queue gives each key of its jobs a fair share, and can limit it. With cumulative acks, a key only

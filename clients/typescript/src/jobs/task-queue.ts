@@ -65,10 +65,6 @@ export class TaskQueue implements Subscription {
     return this.#all.some(({ hooks }) => hooks.length > 0);
   }
 
-  get hasAtMostOnce(): boolean {
-    return this.#all.some(({ handler }) => handler?.atMostOnce);
-  }
-
   get hasWorkflows(): boolean {
     return this.#all.some(({ handler }) => handler?.workflow);
   }

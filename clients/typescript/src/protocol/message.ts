@@ -86,7 +86,7 @@ function isName(name: unknown, maxBytes = 255): boolean {
   return typeof name === 'string' && /^(?!\.\.?$)[^\p{Cc}\p{Cs}]+$/u.test(name) && Buffer.byteLength(name) <= maxBytes;
 }
 
-/** The broker would ignore an invalid job id, and a name must be usable in a path. */
+/** An invalid name would fail a whole request, and a name must be usable in a path. */
 export function checkName(subject: string, name: string, maxBytes = 255): void {
   if (!isName(name, maxBytes)) {
     throw new RangeError(

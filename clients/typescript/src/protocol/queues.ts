@@ -1,9 +1,9 @@
 // Creates queues, applies their declared options, and reads the settings that a worker depends on.
 import { isDeepStrictEqual } from 'node:util';
+import type { Duration } from '../base/durations.js';
 import { checkInteger, describe, hasStatus, QueenError } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
-import type { Table } from '../base/options.js';
-import { featuresOf, obstacleToDeclaring, readQueue, TOO_OLD, unknownOptions } from './compat.js';
+import type { Checked, Table } from '../base/options.js';
 import { objectWith } from './http/shapes.js';
 import type { RequestOptions, Transport } from './http/transport.js';
 
@@ -17,15 +17,15 @@ interface KnownOptions {
   /** Whether an ack covers the partition's earlier messages too, or only its own. */
   ackMode?: 'cumulative' | 'individual';
   /** The seconds after which the jobs of a crashed worker are delivered again. */
-  leaseTime?: number;
+  leaseTime?: Duration;
   /** How often a failed job is retried. */
   retryLimit?: number;
   /** The milliseconds before the first retry. */
-  retryDelay?: number;
+  retryDelay?: Duration;
   /** The factor by which the delay grows with each retry. */
   retryBackoff?: number;
   /** The longest delay before a retry, in milliseconds. */
-  retryDelayMax?: number;
+  retryDelayMax?: Duration;
   /** The most deliveries of a job, including those that end in a crash. */
   maxDeliveries?: number;
   /** The most jobs of a partition that run at once, over all workers. */
@@ -42,7 +42,7 @@ interface KnownOptions {
   weights?: Weights;
 }
 
-export interface BrokerQueueOptions extends KnownOptions {
+export interface BrokerQueueOptions extends Checked<KnownOptions> {
   [option: string]: string | number | boolean | Weights | undefined;
 }
 
@@ -78,8 +78,7 @@ const LIMITS = {
     window: 'partitionRateWindow',
   },
 };
-/** The broker removes these from a declaration only if the next one names their defaults. */
-const NAMED_DEFAULTS: BrokerQueueOptions = { rateWindow: 'bucket', partitionRateWindow: 'bucket', weights: {} };
+const DEFAULT_WINDOW = 'bucket';
 const MAX_WEIGHT = 1000; // the broker's limit
 
 export function checkWeights(weights: Weights): void {
@@ -98,7 +97,7 @@ export function limitsOf(options: QueueOptions): BrokerQueueOptions {
   const result: BrokerQueueOptions = {};
   for (const level of ['limit', 'limitPerKey'] as const) {
     const limit = options[level] ?? {};
-    const { running, rate, burst, window = 'bucket', ...rest } = limit;
+    const { running, rate, burst, window = DEFAULT_WINDOW, ...rest } = limit;
     if (typeof limit !== 'object' || Object.keys(rest).length > 0 || (burst !== undefined && rate === undefined)) {
       throw new TypeError(`${level} must be an object with running or rate; burst needs rate`);
     }
@@ -115,7 +114,7 @@ export function limitsOf(options: QueueOptions): BrokerQueueOptions {
     }
     for (const [member, name] of Object.entries(LIMITS[level])) {
       const value = limit[member as keyof Limit];
-      if (value === undefined || value === NAMED_DEFAULTS[name]) continue;
+      if (value === undefined || value === DEFAULT_WINDOW) continue;
       if (options[name] !== undefined) throw new TypeError(`${level}.${member} and ${name} are the same option`);
       result[name] = value;
     }
@@ -156,8 +155,6 @@ export interface QueueSettings {
   readonly failureHooks?: boolean;
   /** The first few named groups. */
   readonly consumerGroups?: readonly string[];
-  /** Only compat.ts sets and reads it. */
-  readonly oldBroker?: boolean;
 }
 
 /** Ten attempts over about 40 minutes. The Python library has the same values. */
@@ -184,6 +181,30 @@ export function isCumulative({ ordering, ackMode }: QueueSettings): boolean {
 export function retryDelayOf(settings: QueueSettings, failures: number): number {
   const { hasRetryDelay, retryDelay = 0, retryBackoff = 1, retryDelayMax } = settings;
   return hasRetryDelay && retryDelay ? Math.min(retryDelay * retryBackoff ** failures, retryDelayMax || Infinity) : 0;
+}
+
+/** The response of the route that reads a queue's options. */
+interface StoredQueue extends Pick<QueueSettings, 'failureHooks' | 'consumerGroups' | 'workerLeaseTime'> {
+  options: QueueSettings & {
+    ttl: number;
+    maxWaitTimeSeconds: number;
+    retentionSeconds: number;
+    retentionEnabled: boolean;
+  };
+  unsetOptions: string[];
+}
+
+function toSettings({
+  options,
+  unsetOptions,
+  failureHooks,
+  consumerGroups,
+  workerLeaseTime,
+}: StoredQueue): QueueSettings {
+  const hasRetryDelay = !unsetOptions.includes('retryDelay') || (options.retryBackoff ?? 1) !== 1;
+  const ages = [options.ttl, options.maxWaitTimeSeconds, options.retentionEnabled && options.retentionSeconds];
+  const maxAgeMs = 1000 * Math.min(...ages.map((seconds) => seconds || Infinity));
+  return { ...options, hasRetryDelay, maxAgeMs, failureHooks, consumerGroups, workerLeaseTime };
 }
 
 const expect = objectWith('options');
@@ -261,7 +282,7 @@ export class Queues {
     await this.#transport.request(`${queuePath(queue)}/notices`, request);
   }
 
-  /** Applies the declaration of a worker whose version the broker cannot record. */
+  /** Applies the declaration of a worker whose token's role is too low to record a version. */
   async applyOnce(declaration: Declaration, request: RequestOptions): Promise<void> {
     const { queue, defaults, options } = declaration;
     if (defaults.ackMode && (await this.read(queue, request))?.ackMode === 'cumulative') {
@@ -285,8 +306,13 @@ export class Queues {
   }
 
   /** Returns `undefined` if the queue does not exist. */
-  read(queue: string, request: RequestOptions): Promise<QueueSettings | undefined> {
-    return readQueue(this.#transport, queuePath(queue), request);
+  async read(queue: string, request: RequestOptions): Promise<QueueSettings | undefined> {
+    try {
+      return toSettings(await this.#transport.request(`${queuePath(queue)}/options`, { ...request, expect }));
+    } catch (error) {
+      if (hasStatus(error, 404)) return undefined;
+      throw error;
+    }
   }
 
   /** For those in the response to a declaration, such as the end of an operator's value. */
@@ -299,22 +325,7 @@ export class Queues {
    * has changed in it.
    */
   async declare(declaration: Declaration, request: RequestOptions): Promise<QueueSettings> {
-    const { queue, required = [] } = declaration;
-    let { defaults, options } = declaration;
-    const require = (missing: string[], cause: string) => {
-      const names = missing.filter((name) => required.includes(name)).join(', ');
-      if (names) throw new QueenError(`cannot store the limit or encryption of queue ${queue} (${names}): ${cause}`);
-    };
-    const given = { ...defaults, ...options };
-    const isGiven = (name: string) => given[name] !== undefined;
-    if (options || unknownOptions([]).some(isGiven)) {
-      const unknown = unknownOptions(await featuresOf(this.#transport, request));
-      require(unknown, TOO_OLD);
-      const lost = unknown.filter((name) => isGiven(name) && name !== 'keyed').join(', ');
-      if (lost) this.#log.warn(`cannot set ${lost} of queue ${queue}: ${TOO_OLD}`);
-      defaults = without(unknown, { ...(options && NAMED_DEFAULTS), ...defaults });
-      options &&= without(unknown, options);
-    }
+    const { queue, defaults, options, required = [] } = declaration;
     type Response = { options: QueueSettings; applied?: string[]; warnings?: string[] };
     const configure = (body: object) =>
       this.#transport.request<Response>('configure', { ...request, body: JSON.stringify(body), expect });
@@ -324,20 +335,21 @@ export class Queues {
       this.logWarnings(queue, warnings);
       return settings;
     } catch (error) {
-      const cause = obstacleToDeclaring(error);
-      const actual = await readQueue(this.#transport, queuePath(queue), request, error);
+      // A token whose role is too low for a declaration may still create the queue.
+      if (!hasStatus(error, 403)) throw error;
+      const cause = describe(error);
+      const actual = await this.read(queue, request);
       if (!actual) return (await configure({ queue, mode: 'create', options: { ...defaults, ...options } })).options;
       const stored = (name: string): unknown => Reflect.get(actual, name);
       const different = Object.keys(options ?? {}).filter((name) => !isDeepStrictEqual(stored(name), options![name]));
       if (different.length === 0) return actual;
       // Any other value may be an operator's.
-      require(different.filter((name) => !stored(name) || stored(name) === NAMED_DEFAULTS[name]), cause);
+      const isUnset = (name: string) => !stored(name) || stored(name) === DEFAULT_WINDOW;
+      const missing = different.filter((name) => required.includes(name) && isUnset(name)).join(', ');
+      if (missing)
+        throw new QueenError(`cannot store the limit or encryption of queue ${queue} (${missing}): ${cause}`);
       this.#log.warn(`cannot apply the options ${different.join(', ')} to queue ${queue}: ${cause}`);
       return actual;
     }
   }
-}
-
-function without(names: string[], options: BrokerQueueOptions): BrokerQueueOptions {
-  return Object.fromEntries(Object.entries(options).filter(([name]) => !names.includes(name)));
 }

@@ -1,6 +1,5 @@
 // Enqueues through the application's database driver. Drivers are recognized by their methods, so none is a dependency.
 import type { Warn } from '../base/logger.js';
-import type { Message } from './message.js';
 
 /** Runs a statement with the placeholders `$1` and `$2` in an open transaction. */
 export type SqlFunction = (sql: string, params: string[]) => PromiseLike<unknown>;
@@ -75,8 +74,8 @@ function isPool(driver: Driver): boolean {
   return adapterOf(driver)?.isPool(driver) ?? false;
 }
 
-/** @throws TypeError if the message cannot be part of the connection's transaction */
-export function checkTransactional(connection: SqlConnection, { json }: Message, warn: Warn): void {
+/** @throws TypeError if the message with this JSON cannot be part of the connection's transaction */
+export function checkTransactional(connection: SqlConnection, json: string, warn: Warn): void {
   const driver = connection as Driver;
   const problem = 'connection is a pool, so the job would not roll back with your data: pass the transaction';
   if (isPool(driver)) throw new TypeError(problem);
@@ -95,13 +94,13 @@ export function toFunction(connection: SqlConnection): SqlFunction {
 }
 
 /**
- * Stages a message in the connection's transaction. A broker relays it after the commit.
+ * Stages the JSON of a message in the connection's transaction. A broker relays it after the commit.
  * Returns the time on the database's clock, in milliseconds since the epoch.
  */
-export async function stage(run: SqlFunction, message: Message, tenant?: string): Promise<number> {
+export async function stage(run: SqlFunction, json: string, tenant?: string): Promise<number> {
   // Some drivers would encode a jsonb parameter a second time, and some cannot read a void column.
   const select = 'SELECT (extract(epoch FROM clock_timestamp()) * 1000)::text AS at FROM';
-  const items = `[${message.json}]`;
+  const items = `[${json}]`;
   const result = await (tenant
     ? run(`${select} queen.enqueue_for_tenant($1::text::uuid, $2::text::jsonb)`, [tenant, items])
     : run(`${select} queen.enqueue_batch($1::text::jsonb)`, [items]));

@@ -1,5 +1,4 @@
 // What a broker reports about a job or a queue.
-import { flagsOf } from './compat.js';
 import type { RequestOptions } from './http/transport.js';
 
 export type ChildCounts = Readonly<Record<'total' | ChildOutcome['state'], number>>;
@@ -57,11 +56,7 @@ export interface JobStatus<Result = unknown> {
   readonly runAt?: Date;
   readonly startedAt?: Date;
   readonly finishedAt?: Date;
-}
-
-/** The result of `JobHandle.status` with `withArgs`. */
-export interface JobStatusWithArgs<Result = unknown> extends JobStatus<Result> {
-  /** As JSON. Missing if the broker can no longer read them. */
+  /** As JSON, if `withArgs` has asked for them. Missing if the broker can no longer read them. */
   readonly args?: Record<string, unknown>;
 }
 
@@ -98,8 +93,8 @@ export type JobRequest = RequestOptions & { repair?: RetryOptions; due?: DueTime
 type Time = 'createdAt' | 'runAt' | 'startedAt' | 'finishedAt';
 
 /** A job as the broker reports it. */
-export type JobReport<Result = unknown> = Pick<JobStatus, 'state'> &
-  Partial<Omit<JobStatus<Result>, Time> & Record<Time | 'transactionId', string | null> & { data: unknown }>;
+export type JobReport<Result = unknown> = Pick<JobStatus, 'state' | 'held'> &
+  Partial<Omit<JobStatus<Result>, Time | 'args'> & Record<Time | 'transactionId', string | null> & { data: unknown }>;
 
 export type JobAction = 'read' | 'cancel' | 'retry' | 'reschedule';
 
@@ -111,7 +106,8 @@ export function toStatus<Result>(job: JobReport<Result>): JobStatus<Result> {
   const lastError = job.lastError ?? undefined;
   return {
     state,
-    ...flagsOf(job),
+    held: job.held,
+    suspended: job.suspended ?? false, // an untracked job has none
     attempts: attempts ?? 0,
     result,
     progress: job.progress,
@@ -134,7 +130,7 @@ export function toStatus<Result>(job: JobReport<Result>): JobStatus<Result> {
   };
 }
 
-/** The jobs in each state. A broker before 0.3.0 reports only the first four. */
+/** The jobs in each state. */
 export interface QueueCounts {
   readonly running: number;
   /** The jobs in the queue that no worker holds. */
@@ -144,12 +140,12 @@ export interface QueueCounts {
   /** The waiting jobs that only a limit holds back. */
   readonly limited: number;
   /** The waiting jobs whose back-off or postponement has not ended. */
-  readonly retrying?: number;
-  readonly scheduled?: number;
-  readonly suspended?: number;
-  readonly dead?: number;
+  readonly retrying: number;
+  readonly scheduled: number;
+  readonly suspended: number;
+  readonly dead: number;
   /** This and the following count only tracked jobs, for as long as those are kept. */
-  readonly completed?: number;
-  readonly cancelled?: number;
-  readonly removed?: number;
+  readonly completed: number;
+  readonly cancelled: number;
+  readonly removed: number;
 }

@@ -9,6 +9,9 @@ export const MAX_STEP_BYTES = 2 ** 20;
 export const MAX_NAMES = 1000;
 export const MAX_SIGNALS_OF_WAIT = 100;
 
+/** What follows a job's path in the route that lists its steps. */
+export const LISTING_PATH = '/steps';
+
 /** The name under which a job that runs at most once records its start. */
 export const START_RECORD = '$start';
 
@@ -35,10 +38,9 @@ export interface Wait extends Named {
   readonly until?: string;
 }
 
-/** The write that acknowledges a job and suspends it. A broker without workflows knows only `wait`. */
+/** The write that acknowledges a job and suspends it. */
 export type Suspension =
   | { op: 'await'; waits: Wait[]; suspend: true; timeoutMs?: number; priority?: number }
-  | ({ op: 'wait' } & Wait)
   | { op: 'continue'; value: unknown };
 
 /** A finished step or wait. `seq` numbers them in the order in which they were written. */
@@ -52,7 +54,7 @@ export interface Entry extends Named {
 
 /** A wait that has begun, children that have been stored, or a step between two of its own attempts. */
 export interface Pending extends Named {
-  readonly kind?: 'wait' | 'receive' | 'join' | 'attempt';
+  readonly kind: 'wait' | 'receive' | 'join' | 'attempt';
   readonly remainingMs?: number;
   readonly attempts?: number;
   readonly value?: unknown;
@@ -63,7 +65,7 @@ type HookStatus = 'superseded' | 'retried' | 'again';
 /** The fields of the responses of all routes. */
 export interface StepResponse extends Partial<Entry>, Resets {
   /** `failed` is a request that may succeed in a later attempt. */
-  status?: 'saved' | 'exists' | 'suspended' | 'ready' | 'lost' | 'cancelled' | 'rejected' | 'failed' | HookStatus;
+  status?: 'saved' | 'exists' | 'suspended' | 'lost' | 'cancelled' | 'rejected' | 'failed' | HookStatus;
   error?: string;
   /** The broker's error code. */
   code?: string;

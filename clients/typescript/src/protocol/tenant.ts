@@ -1,9 +1,9 @@
-import { QueenError } from '../base/errors.js';
+import { isUnreachable, QueenError } from '../base/errors.js';
 import { now } from '../base/time.js';
-import { DEFAULT_TENANT, tenantOf, type Identity } from './compat.js';
 import { objectWith } from './http/shapes.js';
 import type { Transport } from './http/transport.js';
 
+const DEFAULT_TENANT = '00000000-0000-0000-0000-000000000001';
 /** How long a tenant that no broker has confirmed is used before the next attempt. A guess. */
 const RECHECK_MS = 30_000;
 
@@ -30,29 +30,32 @@ export class Tenant {
   }
 
   async #find(): Promise<string> {
-    let identity: Identity | undefined;
+    let actual: string | undefined;
     try {
-      identity = await this.#transport.request('/auth/me', { deadline: now(), expect: objectWith('clusters') });
+      const request = { deadline: now(), expect: objectWith('tenant') };
+      actual = (await this.#transport.request<{ tenant: string }>('/auth/me', request)).tenant;
     } catch (error) {
       // The caller's transaction needs neither a broker nor a token.
-      if (!(error instanceof QueenError)) throw error;
+      if (!isUnreachable(error)) throw error;
       this.#recheckAt = now() + RECHECK_MS;
+      actual = claimOf(await this.#transport.tokens.get());
     }
-    const actual = tenantOf(identity ?? { clusters: [{ tenant_id: claimOf(await this.#transport.tokens.get()) }] });
     if (actual && this.#option && actual !== this.#option) {
       throw new QueenError(
         `the App names tenant ${this.#option}, but its requests act as tenant ${actual}: ` +
-          'the token names that tenant, or the broker ignores the header because tenancy.header is off',
+          'the token names that tenant, or tenancy.header is off in the broker',
       );
     }
     return actual ?? this.#option ?? DEFAULT_TENANT;
   }
 }
 
+/** Returns the tenant that a token fixes. A header replaces the default tenant. */
 function claimOf(token = ''): string | undefined {
   try {
     const claims = JSON.parse(Buffer.from(token.split('.')[1]!, 'base64url').toString()) as { queen_tenant?: string };
-    return claims.queen_tenant === '*' ? undefined : claims.queen_tenant?.toLowerCase();
+    const tenant = claims.queen_tenant?.toLowerCase();
+    return tenant === '*' || tenant === DEFAULT_TENANT ? undefined : tenant;
   } catch {
     return undefined; // there is no token, or it is not a JWT
   }

@@ -9,9 +9,18 @@ export interface GroupReport {
   readonly waitMs?: number;
 }
 
-/** An older broker would log a warning about the unknown field. */
-export function takesGroups(features: readonly string[]): boolean {
-  return features.includes('workerGroups');
+/** The part of a worker's report that only the application's thread knows. */
+export interface Description {
+  readonly app?: string;
+  readonly slots: number;
+  readonly labels?: string;
+  readonly sharesSlots: boolean;
+  readonly queues: readonly {
+    readonly name: string;
+    readonly tasks: readonly string[];
+    readonly slots: number;
+    readonly failedInARow: number;
+  }[];
 }
 
 const MAX_PAGE = 1000; // the broker's limit

@@ -5,7 +5,6 @@ import type {
   FindOptions,
   FoundJob,
   JobFilter,
-  JobQuery,
   JobSearch,
   JobWithArgs,
   QueueBackend,
@@ -100,7 +99,7 @@ export class CapturedQueue implements QueueBackend {
     return { ...counts, ready: this.isPaused() ? 0 : counts.waiting };
   }
 
-  async jobs({ state, task, withArgs }: JobQuery, limit: number): Promise<JobWithArgs[]> {
+  async jobs({ state, task, withArgs }: JobFilter, limit: number): Promise<JobWithArgs[]> {
     const newest = new Map(this.#select().map((job) => [job.jobId, job]));
     const isListed = (job: CapturedJob) =>
       job.jobId === undefined ? withArgs && isKept(job) : newest.get(job.jobId) === job;
@@ -128,7 +127,9 @@ export class CapturedQueue implements QueueBackend {
   async #listed(job: CapturedJob, withArgs?: boolean): Promise<JobWithArgs> {
     const { jobId, task, args, attempts, errors } = job;
     const report = jobId === undefined ? undefined : await this.#capture.report(jobId);
-    const status = toStatus(report ?? { state: job.state, attempts, lastError: errors.at(-1) });
+    const status = toStatus(
+      report ?? { state: job.state, held: job.state === 'running', attempts, lastError: errors.at(-1) },
+    );
     const state = this.#stateOf(job) === 'scheduled' ? 'scheduled' : status.state;
     return { ...status, state, jobId, task, ...(withArgs && { args }) };
   }

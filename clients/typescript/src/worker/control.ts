@@ -5,14 +5,6 @@
 import { now, pause, within } from '../base/time.js';
 import type { Internals } from '../client/internals.js';
 import { INTERRUPT_MS } from '../jobs/attempt.js';
-import {
-  featuresOf,
-  requireFeature,
-  supportedDescription,
-  tooOldFor,
-  watchUpgrade,
-  type Features,
-} from '../protocol/compat.js';
 import { POP_LINGER_MS } from './common/limits.js';
 import { sourceOf } from './common/queue.js';
 import { Declarations } from './declare/declarations.js';
@@ -48,7 +40,6 @@ export class Control {
   readonly #labels?: string;
   /** The loops of the fetchers that have started. */
   readonly #fetching: Promise<void>[] = [];
-  #features: Features = [];
   #declarations?: Declarations;
   /** Whether every pool has its fetcher. */
   #isConsuming = false;
@@ -72,13 +63,14 @@ export class Control {
     keeper.channel.notify('setHealth', { isStarting: false });
     signal.throwIfAborted();
 
-    await this.#checkBroker();
+    // This precedes every request of the keeper, which therefore makes no check of its own.
+    await transport.checkVersion({ signal });
 
     // A runner that `kills` has child processes. A crash there ends only one call, so no job needs to run alone.
     const isolation = runner.kills ? undefined : new Isolation(this.#shared);
     const drain = drains ? new Drain(this.#shared, this.#pools) : undefined;
     const queues = new Set(this.#pools.map(({ subscription }) => sourceOf(subscription)));
-    const declarations = (this.#declarations = new Declarations(this.#app, () => this.#features, signal));
+    const declarations = (this.#declarations = new Declarations(this.#app, signal));
     const declared = new Map([...queues].map((queue) => [queue, declarations.startQueue(queue)]));
     const scheduled = Promise.all(declared.values()).then(() => declarations.startSchedules([...queues]));
     scheduled.catch(() => undefined); // it is awaited below, unless a queue has failed
@@ -139,37 +131,12 @@ export class Control {
     keeper.channel.notify('setHealth', { takesJobs: this.#isConsuming && !state.stopped && !isPaused });
   }
 
-  /** Updates what the heartbeat says about this worker. */
+  /** Updates what the heartbeat says about this worker. The heartbeat begins once the worker consumes its queues. */
   describe(): void {
+    if (!this.#isConsuming) return;
     const { keeper, turns } = this.#shared;
-    const own = { app: this.#app.ownership.owner, labels: this.#labels, ...describeSlots(this.#pools, turns) };
-    const description = supportedDescription(this.#features, own);
-    if (description) keeper.channel.notify('describe', description);
-  }
-
-  /** Throws if the broker lacks a feature that a handler needs, and notices when an upgrade adds features. */
-  async #checkBroker(): Promise<void> {
-    const { transport } = this.#app.producer;
-    const { signal } = this.#shared.state.stopping;
-    const use = (features: Features) => {
-      this.#features = features;
-      for (const pool of this.#pools) pool.queue.features = features;
-    };
-    use(await featuresOf(transport, { signal }));
-    if (this.#app.storesLogs && !this.#features.includes('output'))
-      this.#app.registry.warn(tooOldFor('storeLogs, so no log is stored'));
-    for (const { subscription } of this.#pools) {
-      const { queue, noticesOf, hasWorkflows, hasAtMostOnce, compensates } = subscription;
-      // `noticesOf` marks the subscription of a queue's failure hooks, and names that queue.
-      if (noticesOf) requireFeature(this.#features, 'notices', `failure hooks, which queue ${noticesOf} has`);
-      if (hasAtMostOnce) requireFeature(this.#features, 'workflows', `atMostOnce, which queue ${queue} has`);
-      if (compensates) requireFeature(this.#features, 'sagas', `hooks that compensate, which queue ${noticesOf} has`);
-      if (hasWorkflows) requireFeature(this.#features, 'workflows', `workflows, which queue ${queue} has`);
-    }
-    void watchUpgrade(transport, this.#features, signal, (features) => {
-      use(features);
-      this.describe();
-    });
+    const description = { app: this.#app.ownership.owner, labels: this.#labels, ...describeSlots(this.#pools, turns) };
+    keeper.channel.notify('describe', description);
   }
 
   async #keepDescribing(): Promise<void> {

@@ -3,8 +3,7 @@
 // This runs in the application's thread, which has the pools. The keeper's thread adds the running jobs, and sends the
 // result to the broker as a heartbeat (see report/heartbeat.ts).
 import type { Subscription } from '../jobs/job.js';
-import type { Description } from '../protocol/compat.js';
-import { takesGroups, type GroupReport } from '../protocol/workers.js';
+import type { Description, GroupReport } from '../protocol/workers.js';
 import type { Pool } from './schedule/pool.js';
 import type { Turns } from './schedule/turns.js';
 
@@ -38,10 +37,10 @@ export function describeSlots(pools: readonly Pool[], turns: Turns): Omit<Descri
   };
 }
 
-/** Returns the consumer groups of each queue, unless the broker is too old for them. */
+/** Returns the consumer groups of each queue. */
 export function describeGroups(pools: readonly Pool[], turns: Turns): Map<string, GroupReport[]> {
   const groups = new Map<string, GroupReport[]>();
-  for (const pool of pools.filter(({ queue }) => takesGroups(queue.features))) {
+  for (const pool of pools) {
     const { queue } = pool.subscription;
     groups.set(queue, [...(groups.get(queue) ?? []), describeGroup(pool, turns)]);
   }

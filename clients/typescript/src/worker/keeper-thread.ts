@@ -12,11 +12,11 @@ import { now, within } from '../base/time.js';
 import { INTERRUPT_MS } from '../jobs/attempt.js';
 import type { Policy } from '../jobs/job.js';
 import { RELEASED, type Outcome } from '../jobs/outcome.js';
-import type { Description } from '../protocol/compat.js';
 import { objectWith } from '../protocol/http/shapes.js';
 import { Tokens } from '../protocol/http/tokens.js';
 import { Transport } from '../protocol/http/transport.js';
 import type { StepRequest, StepResponse } from '../protocol/steps.js';
+import type { Description } from '../protocol/workers.js';
 import { Channel } from './common/channel.js';
 import { MAX_PREFETCH } from './common/limits.js';
 import { WorkerState } from './common/state.js';
@@ -126,7 +126,7 @@ class Keeper implements KeeperApi, Context, Writers {
     this.state = new WorkerState(log);
     const warnOnce = (message: string) => this.host.notify('warnOnce', message);
     const maxConnections = Infinity; // every subscription has a pop in flight
-    this.transport = new Transport(options.transport, tokens, log, maxConnections, warnOnce);
+    this.transport = new Transport(options.transport, tokens, log, { maxConnections, warnOnce, isChecked: true });
     this.holdMs = options.holdMs;
     this.consumerId = options.consumerId;
     this.consumerLabels = options.consumerLabels;

@@ -68,7 +68,7 @@ export class Worker {
     this.#pools = subscriptions.map((each) => {
       const slots = Math.min(registry.concurrencyOf(sourceOf(each)) ?? concurrency, turns.slots);
       // These values apply until the broker has reported the real ones.
-      const assumed = { settings: IMPLICIT_QUEUE, features: [], limited: false };
+      const assumed = { settings: IMPLICIT_QUEUE, limited: false };
       const queue = { subscription: each, drains, concurrency: slots, ...assumed };
       return new Pool(this.#shared, queue, new HooklessTasks(producer.transport, state, each));
     });

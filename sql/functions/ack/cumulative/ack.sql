@@ -77,28 +77,6 @@ BEGIN
     o_plan.filed_retries := v_retries;
 END $$;
 
--- The cursor's `implied` and `implied_lease` after an ack that moves it from p_first - 1 to p_target
--- and names the offsets p_named. The cursor remembers the implied messages of one lease.
-CREATE OR REPLACE FUNCTION queen._implied_after(
-    p_cursor queen.log_consumers, p_first bigint, p_target bigint, p_named bigint[],
-    OUT offsets int8multirange, OUT lease text)
-LANGUAGE plpgsql IMMUTABLE AS $$
-DECLARE
-    v_named int8multirange := queen._set_of(p_named);
-    v_new   int8multirange := '{}';
-BEGIN
-    IF p_first <= p_target THEN
-        v_new := int8multirange(int8range(p_first, p_target, '[]')) - v_named;
-    END IF;
-    offsets := p_cursor.implied - v_named;
-    lease := p_cursor.implied_lease;
-    IF v_new <> '{}' THEN
-        lease := coalesce(p_cursor.worker_id, '');
-        offsets := (v_new + CASE WHEN lease = p_cursor.implied_lease THEN offsets ELSE '{}' END)
-                   - int8multirange(int8range(NULL, p_target - queen._ack_reach(), '(]'));
-    END IF;
-END $$;
-
 -- Refines the outcomes `applied` by what the plan does with each message:
 --
 --   filed        it became a dead letter
@@ -122,7 +100,7 @@ BEGIN
         FROM unnest(p_outcomes, p_offsets, p_statuses) AS a (outcome, pos, status));
 END $$;
 
--- Finds the messages of a set of acks, and decides which of them apply.
+-- Finds the messages of a set of acks, and decides which of them apply. `late` is that of _late_acks.
 CREATE OR REPLACE FUNCTION queen._screen_acks(
     p_cursor queen.log_consumers, p_log_start bigint, p_last_offset bigint, p_acks queen.ack_v2[], p_held boolean,
     p_once boolean)
@@ -136,14 +114,20 @@ DECLARE
     v_statuses text[];
     v_offsets  bigint[];
     v_outcomes text[];
-    v_late     bigint[] := '{}';
+    v_late     bigint[];
 BEGIN
     SELECT array_agg(a.hash), array_agg(a."offset"), array_agg(a.status) INTO v_hashes, v_given, v_statuses
     FROM unnest(p_acks) a;
     v_offsets := queen._ack_offsets(p_cursor, p_log_start, v_lease, p_held, v_hashes, v_given);
     v_outcomes := queen._ack_outcomes(p_cursor, p_last_offset, p_held, v_hashes, v_given, v_offsets);
-    IF v_repeated AND NOT ('noop' = ALL (v_outcomes) AND 'completed' = ALL (v_statuses)) THEN
-        RETURN ROW(v_outcomes, NULL, v_statuses, v_late, v_repeated)::queen.screened_acks;
+    IF NOT p_held THEN
+        v_outcomes := queen._stale_after_gap(p_cursor, p_log_start, v_outcomes, v_offsets);
+    END IF;
+    IF 'noop' = ANY (v_outcomes) THEN
+        v_late := queen._late_acks(p_cursor, v_lease, v_outcomes, v_offsets, v_statuses);
+    END IF;
+    IF v_repeated AND NOT ('noop' = ALL (v_outcomes) AND (p_once OR 'completed' = ALL (v_statuses))) THEN
+        RETURN ROW(v_outcomes, NULL, v_statuses, CASE WHEN NOT p_once THEN v_late END, v_repeated)::queen.screened_acks;
     END IF;
     FOR i IN 1..cardinality(v_outcomes) LOOP
         IF queen._lacks_lease(v_statuses[i], v_lease) THEN
@@ -153,10 +137,8 @@ BEGIN
             v_statuses[i] := 'retry';
         END IF;
         IF v_outcomes[i] <> 'applied' THEN
-            IF p_once AND v_outcomes[i] = 'noop' AND v_statuses[i] = 'completed'
-               AND p_cursor.implied @> v_offsets[i] AND v_lease IN ('', p_cursor.implied_lease) THEN
+            IF p_once AND v_late[i] IS NOT NULL THEN
                 v_outcomes[i] := 'applied';
-                v_late := array_append(v_late, v_offsets[i]);
             END IF;
             v_offsets[i] := NULL;
         ELSIF p_cursor.batch_end IS NULL
@@ -205,8 +187,10 @@ DECLARE
     v_first   bigint := CASE WHEN v_newest THEN p_cursor.batch_end
                              ELSE greatest(p_cursor.committed + 1, p_log_start) END;
     v_acks    queen.screened_acks := queen._screen_acks(p_cursor, p_log_start, p_last_offset, p_acks, v_held, p_once);
+    v_read    bigint[] := ARRAY(SELECT m."offset" FROM unnest(p_messages) m
+                                WHERE m.partition_id = p_cursor.partition_id);
+    v_failed  bigint[] := queen._late_nacks(v_acks.late, v_acks.statuses);
     v_plan    queen.ack_plan;
-    v_implied record;
     v_acked   bigint;
     v_change  queen.settlement;
 BEGIN
@@ -216,22 +200,24 @@ BEGIN
     END IF;
     p_result.outcomes := v_acks.outcomes;
     p_result.repeated := v_acks.repeated;
-    IF v_acks.offsets IS NULL THEN
-        p_result.error := 'invalid or expired lease';
+    IF v_acks.offsets IS NOT NULL THEN
+        v_plan := queen._plan_ack(p_cursor, p_queue, p_acks, v_acks.offsets, v_acks.statuses, v_read, p_final,
+                                  v_newest);
+    END IF;
+    IF v_plan.missing OR NOT (p_final OR v_failed <@ v_read) THEN
+        p_result.wanted := v_failed || v_plan.filed;
         RETURN;
     END IF;
-    v_plan := queen._plan_ack(
-        p_cursor, p_queue, p_acks, v_acks.offsets, v_acks.statuses,
-        ARRAY(SELECT m."offset" FROM unnest(p_messages) m WHERE m.partition_id = p_cursor.partition_id),
-        p_final, v_newest);
-    IF v_plan.missing THEN
-        p_result.wanted := v_plan.filed;
+    IF v_acks.late IS NOT NULL THEN
+        p_result.outcomes := queen._apply_late_acks(p_cursor, p_queue, p_acks, v_acks, p_messages, v_read, p_once);
+    END IF;
+    IF v_acks.offsets IS NULL THEN
+        p_result.error := 'invalid or expired lease';
         RETURN;
     END IF;
 
     v_acked := v_plan.target - p_cursor.committed;
     p_result.conflated := CASE WHEN v_newest AND v_acked > 0 THEN v_acked - 1 ELSE 0 END;
-    v_implied := queen._implied_after(p_cursor, v_first, v_plan.target, v_acks.offsets || v_acks.late);
     v_change := queen._new_settlement(
         p_cursor.partition_id, p_cursor.consumer_group, v_plan.target, p_consumed => v_acked - p_result.conflated,
         -- A retry delay ends with the message that started it.
@@ -240,7 +226,8 @@ BEGIN
                                 OR v_plan.target >= coalesce(p_cursor.retry_offset, p_cursor.committed + 1)
             ELSE v_plan.head IS NOT NULL OR v_plan.target >= p_cursor.batch_end END, false),
         p_reset => v_plan.passed OR v_newest AND coalesce(v_plan.head > p_cursor.retry_offset, false),
-        p_charge => v_plan.charge, p_implied => v_implied.offsets, p_implied_lease => v_implied.lease);
+        p_charge => v_plan.charge, p_implied_lease => coalesce(p_cursor.worker_id, ''),
+        p_implied => queen._span(v_first, v_plan.target) - queen._set_of(v_acks.offsets));
     IF v_plan.head IS NOT NULL AND v_change.release THEN
         v_change := queen._with_retry_delay(v_change, p_cursor, p_queue, p_acks, v_acks.offsets, v_plan.passed, v_now);
     END IF;
@@ -248,19 +235,18 @@ BEGIN
     p_result.released := v_change.release AND p_cursor.batch_end IS NOT NULL;
     p_result.covered := v_change.release AND v_held AND v_plan.head IS NULL AND v_acked > 0;
     p_result.freed := v_change.release AND v_delayed AND v_change.hold IS NULL;
-    IF p_result.released AND NOT p_once AND v_implied.lease = p_cursor.worker_id THEN
-        v_change.implied := '{}';  -- the consumer has finished the batch without transactions
-    END IF;
     IF v_change.release OR v_acked > 0 THEN
         PERFORM queen._settle(ARRAY[v_change]);
-    ELSIF v_acks.late <> '{}' THEN
-        PERFORM queen._set_implied(p_cursor, v_change.implied);
+    END IF;
+    IF NOT isempty(v_change.implied) THEN
+        PERFORM queen._add_implied(
+            ARRAY[v_change], ARRAY[queen._implied_until(p_cursor.lease_expires_at, p_queue.lease_time, v_now)], '{1}');
     END IF;
     IF v_plan.head IS NOT NULL THEN
         PERFORM queen._give_up(p_cursor, p_queue, p_acks, v_acks.offsets, p_messages, v_plan.filed,
                                v_plan.filed_retries,
                                ARRAY(SELECT pos FROM unnest(v_plan.dropped) pos WHERE pos >= p_log_start), v_plan.head);
-        p_result.outcomes := queen._planned_outcomes(v_acks.outcomes, v_acks.offsets, v_acks.statuses, v_plan.target,
-                                                     v_plan.filed, v_plan.dropped, v_plan.rejected);
+        p_result.outcomes := queen._planned_outcomes(p_result.outcomes, v_acks.offsets, v_acks.statuses,
+                                                     v_plan.target, v_plan.filed, v_plan.dropped, v_plan.rejected);
     END IF;
 END $$;

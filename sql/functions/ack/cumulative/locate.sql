@@ -15,6 +15,8 @@ DECLARE
     v_pid   uuid := p_cursor.partition_id;
     v_next  bigint := greatest(p_cursor.committed + 1, p_log_start);
     v_floor bigint := p_cursor.committed - queen._ack_reach();
+    v_lease text;
+    v_span  int8range;
     v_ahead bigint[];
 BEGIN
     IF p_worker IN ('', p_cursor.worker_id) THEN
@@ -27,16 +29,18 @@ BEGIN
     IF array_position(p_offsets, NULL) IS NULL THEN
         RETURN p_offsets;
     END IF;
-    IF p_worker IN ('', p_cursor.implied_lease) AND p_cursor.implied <> '{}' THEN
-        p_offsets := queen._locate(v_pid, p_hashes, p_offsets,
-                                   greatest(lower(p_cursor.implied), v_floor + 1),
-                                   least(upper(p_cursor.implied) - 1, p_cursor.committed));
+    v_lease := coalesce(nullif(p_worker, ''), queen._implying_lease(v_pid, p_cursor.consumer_group, NULL));
+    SELECT range_merge(range_agg(i.offsets)) INTO v_span FROM queen.log_implied i
+    WHERE i.partition_id = v_pid AND i.consumer_group = p_cursor.consumer_group AND i.last_offset > v_floor
+      AND i.lease = v_lease;
+    IF v_span IS NOT NULL THEN
+        p_offsets := queen._locate(v_pid, p_hashes, p_offsets, greatest(lower(v_span), v_floor + 1), upper(v_span) - 1);
     END IF;
     p_offsets := queen._locate_before(v_pid, p_cursor.committed, p_hashes, p_offsets);
     v_ahead := queen._locate(v_pid, p_hashes, p_offsets, p_cursor.committed + 1,
                              v_next + queen._ack_reach() - 1);
     IF p_worker = '' AND NOT p_held AND v_ahead IS DISTINCT FROM p_offsets THEN
-        -- Such an ack moves the cursor over messages that nobody holds, so it must not be a resend
+        -- Such an ack completes a message that nobody holds, so it must not be a resend
         -- of any age. This is the only search that is not bounded.
         v_ahead := queen._locate(v_pid, p_hashes, queen._locate(v_pid, p_hashes, p_offsets, 0, v_floor),
                                  p_cursor.committed + 1, v_next + queen._ack_reach() - 1);
@@ -49,7 +53,7 @@ END $$;
 --
 --   applied     its message is ahead of the cursor and, under a live lease, was delivered with it
 --   noop        its message is completed
---   stale       its message is not in the leased batch
+--   stale       its message is not in the leased batch or, without one, see _stale_after_gap
 --   unresolved  no such message was found
 --   mismatch    the message at its offset has another transaction id
 --
@@ -72,4 +76,19 @@ BEGIN
                              OR p_cursor.lease_conflated AND a.pos < p_cursor.batch_end) THEN 'stale'
             ELSE 'applied' END
         FROM unnest(p_hashes, p_given, p_offsets) AS a (hash, given, pos));
+END $$;
+
+-- Rejects the acks without a live lease that would pass a message that was neither delivered nor named.
+CREATE OR REPLACE FUNCTION queen._stale_after_gap(
+    c queen.log_consumers, p_log_start bigint, p_outcomes text[], p_offsets bigint[])
+RETURNS text[]
+LANGUAGE plpgsql IMMUTABLE AS $$
+DECLARE
+    v_seen  bigint := greatest(c.committed, c.batch_end, c.expired_to, c.attempt_offset - 1, p_log_start - 1);
+    v_named int8multirange := queen._set_of(ARRAY(
+        SELECT a.pos FROM unnest(p_outcomes, p_offsets) AS a (outcome, pos) WHERE a.outcome = 'applied'));
+    v_gap   bigint := lower(int8multirange(int8range(v_seen + 1, NULL)) - v_named);
+BEGIN
+    RETURN ARRAY(SELECT CASE WHEN a.outcome = 'applied' AND a.pos > v_gap THEN 'stale' ELSE a.outcome END
+                 FROM unnest(p_outcomes, p_offsets) AS a (outcome, pos));
 END $$;

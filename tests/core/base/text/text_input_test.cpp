@@ -24,7 +24,6 @@ TEST(TextInput, EveryEncodingAndLineEndingGivesTheSameTextAtAnyChunkSize) {
     std::vector<std::string> inputs{"aö\n😀\n\nz", "\uFEFFaö\r\n😀\r\n\r\nz", "aö\r😀\r\rz"};
     for (const bool big_endian : {false, true}) {
         inputs.push_back(bytes_of(u"\uFEFFaö\r\n😀\n\rz"s, big_endian));
-        inputs.push_back(bytes_of(u"aö\n😀\n\nz"s, big_endian));
         inputs.push_back(bytes_of(U"\uFEFFaö\r😀\r\rz"s, big_endian));
     }
     for (const std::string& input : inputs) {
@@ -55,6 +54,17 @@ TEST(TextInput, ErrorsNameTheCause) {
     EXPECT_EQ(read_input("/", 1024).error().message, "cannot be read: it is a directory");
     EXPECT_EQ(read_input("/dev/zero", 1024).error().message,
               "cannot be read: it is larger than 1 KiB");
+}
+
+TEST(TextInput, TextWithoutAByteOrderMarkMustBeUtf8) {
+    EXPECT_EQ(decode_text("caf\xe9").error().message, "is not UTF-8; save it as UTF-8");
+    for (const bool big_endian : {false, true}) {
+        for (const auto& bytes :
+             {bytes_of(u"key\n"s, big_endian), bytes_of(U"key\n"s, big_endian)}) {
+            EXPECT_THAT(decode_text(bytes).error().message, testing::HasSubstr("byte order mark"));
+            EXPECT_FALSE(decode_secret(bytes));
+        }
+    }
 }
 
 TEST(TextInput, ABinarySecretStaysUnchanged) {

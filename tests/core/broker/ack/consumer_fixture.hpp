@@ -134,7 +134,7 @@ protected:
     metrics::Activity activity_{clock_};
     SegmentCache segment_cache_{clock_, 1 << 20};
     ConsumerBatches batches_{database_, segment_cache_, workers_, clock_};
-    Segments segments_{database_, workers_, clock_, std::chrono::seconds(30), 1};
+    Segments segments_{database_, workers_, clock_, std::chrono::seconds(30)};
     Encryption encryption_;
     DedupCache dedup_{ticker_, clock_, {}};
     AckRegistry registry_{clock_, {}};

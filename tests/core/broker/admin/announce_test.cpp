@@ -1,9 +1,8 @@
 // The order in which sources, waiting pops and peers learn of a change.
 #include "broker/claims/consumer_batches.hpp"
-#include "broker/cluster/announce.hpp"
 #include "broker/groups/cursor_changes.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/pop/pop.hpp"
-#include "broker/segments.hpp"
 #include "model/names.hpp"
 #include "support/idle_source.hpp"
 #include "support/manual_database.hpp"
@@ -70,10 +69,7 @@ protected:
     Announcer announcer_{sources_, parking_, &meshes_};
     SegmentCache segment_cache_{clock_, 1 << 20};
     ConsumerBatches batches_{database_, segment_cache_, workers_, clock_};
-    Segments segments_{database_, workers_, clock_, std::chrono::seconds(30), 1};
-    Pop pop_{
-        {database_, batches_, segments_, sources_, announcer_, parking_, workers_, ticker_, clock_},
-        {}};
+    Pop pop_{{database_, batches_, sources_, announcer_, parking_, workers_, ticker_, clock_}, {}};
     std::unique_ptr<Parking::Place> place_ = parking_.enter(
         {.gate = queue_key(tenant_, "q"), .group = "g", .partition = {}, .labels = {}});
 };

@@ -1,5 +1,5 @@
-#include "broker/cluster/announce.hpp"
 #include "broker/dead_letters/replay.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/push/encryption.hpp"
 #include "core/broker/admin/stored_queue.hpp"
 #include "model/headers.hpp"
@@ -22,7 +22,11 @@ std::shared_ptr<const Cipher> key_of(char digit) {
 
 class DeadLetters : public StoredQueue {
 protected:
-    DeadLetters() { push(1); }
+    DeadLetters() {
+        push(1);
+        database_.sql("insert into queen.log_consumers (partition_id, consumer_group) values ('" +
+                      partition_ + "', 'g')");
+    }
 
     Uuid add(std::string_view payload = "1", bool encrypted = false) {
         const std::string id = database_.sql(

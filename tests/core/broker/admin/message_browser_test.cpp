@@ -1,5 +1,4 @@
 #include "broker/messages/message_browser.hpp"
-#include "broker/segments.hpp"
 #include "core/broker/admin/stored_queue.hpp"
 #include "support/manual_workers.hpp"
 
@@ -41,8 +40,7 @@ protected:
     }
 
     test::ManualWorkers workers_;
-    Segments segments_{database_, workers_, clock_, 30s, kDefaultZstdLevel};
-    MessageBrowser browser_{database_, segments_, reads_, clock_, nullptr};
+    MessageBrowser browser_{database_, reads_, clock_, nullptr};
     MessageFilter filter_;
 };
 

@@ -1,4 +1,4 @@
-#include "broker/cluster/parking.hpp"
+#include "broker/long_polling/parking.hpp"
 #include "support/manual_ticker.hpp"
 
 #include <gtest/gtest.h>

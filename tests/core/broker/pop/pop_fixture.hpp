@@ -1,8 +1,7 @@
 #pragma once
 #include "broker/claims/consumer_batches.hpp"
-#include "broker/cluster/announce.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/pop/pop.hpp"
-#include "broker/segments.hpp"
 #include "metrics/activity.hpp"
 #include "model/names.hpp"
 #include "support/append_call.hpp"
@@ -141,15 +140,13 @@ protected:
     Announcer announcer_{sources_, parking_};
     SegmentCache segment_cache_{clock_, 1 << 20};
     ConsumerBatches batches_{database_, segment_cache_, workers_, clock_};
-    Segments segments_{database_, workers_, clock_, 30s, 1};
     Pop::Options options_;
-    Pop pops_{
-        {database_, batches_, segments_, sources_, announcer_, parking_, workers_, ticker_, clock_},
-        [this] {
-            options_.activity = activity_;
-            options_.warn = [this](const std::string& line) { warnings_.push_back(line); };
-            return options_;
-        }()};
+    Pop pops_{{database_, batches_, sources_, announcer_, parking_, workers_, ticker_, clock_},
+              [this] {
+                  options_.activity = activity_;
+                  options_.warn = [this](const std::string& line) { warnings_.push_back(line); };
+                  return options_;
+              }()};
     std::deque<Delivery> deliveries_; ///< they keep their leases until the test ends
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "broker/cluster/announce.hpp"
+#include "broker/long_polling/announce.hpp"
 #include "broker/push/group_commit.hpp"
 #include "broker/segments.hpp"
 #include "store/database.hpp"
@@ -19,7 +19,7 @@ class UnavailableDatabase final : public store::Database {
 /// What a GroupCommit works with, without threads.
 struct PushParts {
     PushParts(test::ManualClock& time, store::Database& database)
-        : clock(time), segments(database, workers, time, std::chrono::seconds(30), 1) {}
+        : clock(time), segments(database, workers, time, std::chrono::seconds(30)) {}
 
     GroupCommit::Dependencies with(GroupCommit::Append append, DedupCache* dedup = nullptr) {
         return {std::move(append), segments, announcer, *encryption, activity, clock, dedup};

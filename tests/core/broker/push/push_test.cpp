@@ -45,8 +45,9 @@ protected:
     std::size_t appends() const { return database_.submitted("push_multi"); }
 
     void set_encrypted(const std::string& queue, bool on) {
-        database_.sql("select queen.configure_queue_v1('" + queue + R"(', '{"encryptionEnabled":)" +
-                      (on ? "true" : "false") + "}', '" + tenant_ + "')");
+        database_.sql("select queen.configure_queue_v1('" + queue +
+                      R"(', '{"mode":"merge","encryptionEnabled":)" + (on ? "true" : "false") +
+                      "}', '" + tenant_ + "')");
     }
     /// The frames of the segment that holds an offset of the tenant's only partition.
     std::string stored(Offset offset) {
@@ -232,21 +233,6 @@ TEST_F(PushTest, TheEncryptionLookupReadsTheTenantsQueuesAndUpdatesTheHints) {
     EXPECT_TRUE(parts_.encryption->wanted(tenant_, "vault"));
     EXPECT_THAT(look_up(to_string(Uuid7().next())).value(), Not(testing::Contains(true)));
     EXPECT_FALSE(look_up("nobody"));
-}
-
-TEST_F(PushTest, AFailedSplitPausesSplitting) {
-    const auto oversized = compress_segment(std::string(5 * kSegmentBytes, 'x'));
-    const auto report = [&](int base) { parts_.segments.report({}, Offset{base}, oversized); };
-    report(0);
-    report(1);
-    ASSERT_THAT(database_.waiting(), ElementsAre("split_read")) << "one at a time";
-    database_.complete();
-    database_.fail("split_read", {Errc::unavailable, "down", {}});
-    report(0);
-    EXPECT_THAT(database_.waiting(), IsEmpty());
-    clock_.advance(std::chrono::seconds(10));
-    report(0);
-    EXPECT_THAT(database_.waiting(), ElementsAre("split_read"));
 }
 
 } // namespace

@@ -13,5 +13,5 @@ broken_system(task_outlasts_its_lease maintenance/scheduler.cpp " - kMargin" ""
   SchedulerTest.ARunIsInterruptedBeforeItsLeaseExpires)
 broken_system(interrupted_task_waits maintenance/scheduler.cpp "!interrupted)" "true)"
   SchedulerTest.ARunIsInterruptedBeforeItsLeaseExpires)
-broken_system(retention_restarts_its_list maintenance/retention.cpp "more ? after : " ""
+broken_system(retention_restarts_its_list retention/retention.cpp "more ? after : " ""
   RetentionTaskTest.TheNextRunContinuesAfterTheCap)

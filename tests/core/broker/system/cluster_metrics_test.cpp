@@ -1,6 +1,6 @@
-#include "broker/cluster/readiness.hpp"
-#include "broker/stats/cluster_counts.hpp"
-#include "broker/stats/cluster_metrics.hpp"
+#include "broker/peers/readiness.hpp"
+#include "broker/statistics/cluster_counts.hpp"
+#include "broker/statistics/cluster_metrics.hpp"
 #include "core/broker/system/system_fixture.hpp"
 #include "model/uuid7.hpp"
 

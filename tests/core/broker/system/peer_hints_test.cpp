@@ -1,7 +1,6 @@
 #include "broker/claims/consumer_batches.hpp"
-#include "broker/cluster/parking.hpp"
+#include "broker/long_polling/parking.hpp"
 #include "broker/peers/peer_hints.hpp"
-#include "broker/segments.hpp"
 #include "core/broker/system/system_fixture.hpp"
 #include "model/names.hpp"
 #include "support/idle_source.hpp"
@@ -133,9 +132,7 @@ protected:
     Announcer announcer_{listening_, parking_, &meshes_};
     SegmentCache segment_cache_{clock_, 1 << 20};
     ConsumerBatches batches_{database_, segment_cache_, workers_, clock_};
-    Segments segments_{database_, workers_, clock_, 30s, 1};
-    Pop pops_{{database_, batches_, segments_, listening_, announcer_, parking_, workers_, ticker_,
-               clock_},
+    Pop pops_{{database_, batches_, listening_, announcer_, parking_, workers_, ticker_, clock_},
               {}};
     Encryption encryption_{std::make_shared<const Cipher>(*Cipher::from_hex(std::string(64, 'a')))};
     std::deque<std::pair<std::string, PageResult>> reads_; ///< with the queue's name

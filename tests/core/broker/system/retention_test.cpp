@@ -1,5 +1,5 @@
 #include "broker/maintenance/lease_purge.hpp"
-#include "broker/maintenance/retention.hpp"
+#include "broker/retention/retention.hpp"
 #include "core/broker/system/system_fixture.hpp"
 
 namespace queen::broker {

@@ -1,4 +1,4 @@
-#include "broker/stats/statistics.hpp"
+#include "broker/statistics/statistics.hpp"
 #include "core/broker/system/system_fixture.hpp"
 
 namespace queen::broker {

@@ -1,4 +1,4 @@
-#include "broker/cluster/switches.hpp"
+#include "broker/peers/switches.hpp"
 #include "core/broker/system/system_fixture.hpp"
 
 #include <random>

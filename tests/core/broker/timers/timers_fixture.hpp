@@ -1,6 +1,6 @@
 #pragma once
 #include "broker/candidates/sources.hpp"
-#include "broker/cluster/parking.hpp"
+#include "broker/long_polling/parking.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timer_firing.hpp"
 #include "broker/timers/timers.hpp"

@@ -348,5 +348,19 @@ TEST_F(PgSessionTest, ConnectingAnewLeaksNoDescriptor) {
     EXPECT_LE(open_descriptors(), before + 1) << "a server that answers and refuses";
 }
 
+TEST_F(PgSessionTest, AProxyThatOnlyInventsTheBackendIdIsNotAPooler) {
+    const TempDirectory folder;
+    std::string through = own_conninfo();
+    const std::size_t host = through.find("host='") + 6;
+    const std::string directory = through.substr(host, through.find('\'', host) - host);
+    test::Relay relay(folder.path() + "/.s.PGSQL.5432", directory + "/.s.PGSQL.5432");
+    relay.invent_backend_ids();
+    through.replace(host, directory.size(), folder.path());
+    PgSession session(through, StatementLimits{});
+    ASSERT_TRUE(session.connect());
+    EXPECT_FALSE(session.pooled());
+    expect_works(session);
+}
+
 } // namespace
 } // namespace queen::store

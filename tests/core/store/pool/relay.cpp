@@ -8,6 +8,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <string_view>
 #include <system_error>
 
 namespace queen::store::test {
@@ -57,11 +58,16 @@ void Relay::go_silent() {
     }
 }
 
-bool Relay::pass(int from, int to, bool silent) {
+bool Relay::pass(int from, int to, bool silent) const {
     char buffer[16384];
     const ssize_t size = ::read(from, buffer, sizeof buffer);
     if (size <= 0) {
         return false;
+    }
+    constexpr std::string_view kBackendKeyData("K\0\0\0\x0c", 5); // the id follows
+    const std::string_view bytes(buffer, static_cast<std::size_t>(size));
+    if (const auto at = bytes.find(kBackendKeyData); invents_ids_ && at != std::string_view::npos) {
+        buffer[at + kBackendKeyData.size()] = 1;
     }
     return silent || ::send(to, buffer, static_cast<std::size_t>(size), MSG_NOSIGNAL) == size;
 }

@@ -16,6 +16,8 @@ public:
     Relay(std::string listen_path, std::string server_path); ///< throws std::system_error
     ~Relay();
     void go_silent();
+    /// Reports a false backend id to later connections, as some proxies do.
+    void invent_backend_ids() { invents_ids_ = true; }
 
 private:
     struct Link {
@@ -24,13 +26,14 @@ private:
     };
     void work();
     /// @return false at the end of the stream
-    static bool pass(int from, int to, bool silent);
+    bool pass(int from, int to, bool silent) const;
 
     std::string server_path_;
     int listener_, wake_;
     std::mutex mutex_;
     std::vector<Link> links_; ///< Requires mutex_.
     std::atomic<bool> stop_{false};
+    std::atomic<bool> invents_ids_{false};
     std::thread thread_;
 };
 

@@ -26,10 +26,9 @@ from ..base.background import complete, result_of, wait_for
 from ..base.durations import Duration, Time, limit, milliseconds, to_time
 from ..base.iso import parse_time
 from ..base.options import checked
-from ..errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError
+from ..errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError, is_not_found
 from ..jobs.steps.states import ATTEMPT
-from ..protocol import compat
-from ..protocol.message import Call, Receipt, check_name, job_path, to_start
+from ..protocol.message import STEPS_LISTING, Call, Receipt, check_name, job_path, to_start
 from ..protocol.transport import Transport
 from .output import LogLine, OutputEntry, entries_of, to_line
 from .producer import Producer
@@ -135,7 +134,7 @@ def to_status(job: Any) -> JobStatus:
                      get("errors") or (), created, due, started, finished, get("held", False),
                      get("progress"), get("waitsFor"),
                      parent and (parent["queue"], parent["jobId"]),
-                     compat.is_suspended(job), get("failedStep"),
+                     get("suspended", False), get("failedStep"),
                      counts and ChildCounts(*map(counts.get, ChildCounts._fields)),
                      get("jobId"), payload.get("task", get("taskName")), get("hookRan", False),
                      get("compensation"), get("hookState"),
@@ -165,8 +164,7 @@ def _check_offset(after: object) -> None:
 
 
 def _unread(listing: Any) -> list[UnreadMessage]:
-    return [UnreadMessage(each["id"], each["topic"], each["value"])
-            for each in compat.messages_of(listing)]
+    return [UnreadMessage(each["id"], each["topic"], each["value"]) for each in listing["messages"]]
 
 
 @checked
@@ -353,7 +351,6 @@ class JobHandle(Generic[R]):
 
     async def _check_output(self, transport: Transport) -> None:
         """A job that cannot be read must not fail the poll that it would share."""
-        compat.require(await compat.features(transport), "output", "output")
         await self._until_queued(transport, math.inf)
         await self._fetch(transport, f"/output?after={_MAX_OFFSET}", "entries")
 
@@ -362,7 +359,6 @@ class JobHandle(Generic[R]):
 
     def _logs(self) -> Future[list[LogLine]]:
         async def read(transport: Transport, deadline: float) -> list[LogLine]:
-            compat.require(await compat.features(transport, deadline), "output", "logs")
             lines: list[Any] = []
             for _ in range(_MAX_LOG_PAGES):
                 after = lines[-1]["offset"] if lines else 0
@@ -398,19 +394,13 @@ class JobHandle(Generic[R]):
 
     def _post(self, route: str, name: str, body: str) -> Future[bool]:
         async def send(transport: Transport, deadline: float) -> bool:
-            try:
-                return bool((await self._fetch(transport, f"/{route}/{quote(name, safe='')}",
-                                               "stored", body=body, deadline=deadline))["stored"])
-            except BrokerError as error:
-                if route == "start" and compat.lacks_route(error):
-                    compat.require(await compat.features(transport, deadline), "entities", "start")
-                raise
+            return bool((await self._fetch(transport, f"/{route}/{quote(name, safe='')}", "stored",
+                                           body=body, deadline=deadline))["stored"])
 
         return self._when_queued(send)
 
     def _listing(self) -> Future[Any]:
-        suffix = "/" + compat.steps_query(compat.ALL_FEATURES)
-        return self._when_queued(partial(self._fetch, suffix=suffix, expect="steps"))
+        return self._when_queued(partial(self._fetch, suffix=f"/{STEPS_LISTING}", expect="steps"))
 
     def _retry(
         self, forget: Collection[str], children: bool, restart: bool, force: bool
@@ -424,21 +414,11 @@ class JobHandle(Generic[R]):
         return self._change("POST", "/retry", repair or None)
 
     def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
-        async def send(transport: Transport, deadline: float) -> JobStatus:
-            if repair:
-                compat.require_repair(await compat.features(transport, deadline), repair)
-            return await self._request(transport, suffix, method=method, deadline=deadline,
-                                       body=repair and to_json(repair))
-
-        return self._when_queued(send)
+        return self._when_queued(partial(self._request, suffix=suffix, method=method,
+                                         body=repair and to_json(repair)))
 
     def _reschedule(self, due: dict[str, Any]) -> Future[JobStatus]:
-        async def send(transport: Transport, deadline: float) -> JobStatus:
-            compat.require(await compat.features(transport, deadline), "reschedule", "reschedule")
-            return await self._request(transport, "/reschedule", deadline=deadline,
-                                       body=to_json(due))
-
-        return self._when_queued(send)
+        return self._when_queued(partial(self._request, suffix="/reschedule", body=to_json(due)))
 
     def _when_queued(self, request: Callable[..., Awaitable[T]]) -> Future[T]:
         async def call(transport: Transport) -> T:
@@ -450,14 +430,8 @@ class JobHandle(Generic[R]):
 
     def _status(self, with_args: bool = False) -> Future[JobStatus]:
         deadline = monotonic() + self._producer.timeout
-
-        async def read(transport: Transport) -> JobStatus:
-            if with_args:
-                compat.require(await compat.features(transport, deadline), "jobData", "with_args")
-            query = "?withData=true" if with_args else ""
-            return await self._request(transport, query, deadline=deadline)
-
-        return self._producer.call(read)
+        query = "?withData=true" if with_args else ""
+        return self._producer.call(partial(self._request, suffix=query, deadline=deadline))
 
     def _wait(self, timeout: Duration | None) -> JobStatus:
         future = self._producer.call(lambda transport: self._outcome(transport, timeout))
@@ -514,7 +488,7 @@ class JobHandle(Generic[R]):
         try:
             return await transport.request(self._path + suffix, expect=expect, **options)
         except BrokerError as error:
-            if not compat.is_not_found(error):
+            if not is_not_found(error):
                 raise
             raise JobNotFoundError(f"{self} is not tracked, or has been forgotten") from None
 

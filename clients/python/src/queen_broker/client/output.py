@@ -8,8 +8,7 @@ from typing import Any, Literal
 
 from ..base.arguments import to_json
 from ..base.iso import parse_time
-from ..errors import BrokerError, QueenError
-from ..protocol.compat import too_old_for
+from ..errors import BrokerError
 
 _MAX_JOBS = 1000  # of a request; the broker's limit
 _WAIT = 10  # seconds; a guess
@@ -107,9 +106,8 @@ class OutputPoll:
         try:
             response = await self._request("output/read", body, expect="results", wait=wait)
         except Exception as error:
-            is_old = isinstance(error, BrokerError) and error.unknown_route
             for page in (each for each in pages if not each.done()):
-                page.set_exception(QueenError(too_old_for("output")) if is_old else error)
+                page.set_exception(error)
             return True
         for result in response["results"]:
             if not (page := pages[result["index"]]).done():

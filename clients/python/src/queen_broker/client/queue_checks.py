@@ -66,9 +66,9 @@ class QueueChecks:
                            lambda: self.create(queue, monotonic()))
 
     async def job_id_error(self, queue: str) -> QueenError | None:
-        """Follows `create`. Returns an error if no worker will make the queue track its jobs.
+        """Follows `create`. Returns an error if the queue cannot track a job.
 
-        A cumulative queue is read each time, because a group or an operator may have come since.
+        A cumulative queue is read each time, because a worker or an operator may have changed it.
         """
         async def read() -> None:
             self._cumulative[queue] = await self._read(queue)
@@ -76,12 +76,11 @@ class QueueChecks:
         if queue in self._cumulative and self._cumulative[queue].cumulative:
             await self.attempt(f"check that queue {queue} tracks jobs", read)
         settings = self._cumulative.get(queue)
-        if not settings or not settings.cumulative or not settings.groups:
+        if not settings or not settings.cumulative:
             return None
         return QueenError(
-            f"queue {queue} would ignore the job id and run each repetition, because it keeps its "
-            f"cumulative acks for the group {settings.groups[0]}; declare the option ackMode as "
-            'individual, with app.queue(..., ack_mode="individual"), '
+            f"queue {queue} has cumulative acks, so it cannot track a job; declare the option "
+            'ackMode as individual, with app.queue(..., ack_mode="individual"), '
             "and start a worker to apply it")
 
     def must_check_target(self, source: str, target: str) -> bool:

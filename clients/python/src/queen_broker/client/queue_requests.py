@@ -9,9 +9,8 @@ from urllib.parse import quote, urlencode
 from ..base.arguments import to_json
 from ..base.iso import parse_time
 from ..base.options import Mistakes
-from ..errors import BrokerError
-from ..protocol import compat
-from ..protocol.queues import Declaration, load_settings, queue_path
+from ..errors import BrokerError, is_not_found
+from ..protocol.queues import Declaration, load_settings, queue_path, read_queue
 from ..protocol.transport import Transport
 from ..protocol.workers import list_workers
 from .groups import DeadLetter, GroupCounts
@@ -33,9 +32,8 @@ log = logging.getLogger(__name__)
 
 _MAX_PAGE = 1000  # the broker's limit
 # Stands in for every response about a declared queue that does not exist yet.
-_UNUSED = {**NO_JOBS, "pending": 0, "processing": 0, "paused": False, "jobs": [], "replayed": 0,
-           "deleted": 0, "changed": 0, "lagSeconds": 0, "examined": 0, "started": 0, "states": {},
-           "schedules": [], "paths": []}
+_UNUSED = {**NO_JOBS, "paused": False, "jobs": [], "replayed": 0, "deleted": 0, "changed": 0,
+           "lagSeconds": 0, "examined": 0, "started": 0, "states": {}, "schedules": [], "paths": []}
 
 
 class QueueRequests:
@@ -69,12 +67,9 @@ class QueueRequests:
         await self._request(f"{self._path}/purge", "queue", "")
 
     async def remove_waiting(self) -> int:
-        await self._require("jobCounts", "removing waiting jobs")
         return int((await self._request(f"{self._path}/remove-waiting", "removed", ""))["removed"])
 
     async def remove_matching(self, search: Search, unfinished: bool, dry_run: bool) -> Removal:
-        if unfinished:
-            await self._require("removeUnfinished", "removing unfinished jobs")
         pages = self._scan("remove-matching", search, unfinished=unfinished or None, dryRun=dry_run)
         return to_removal([page async for page in pages], unfinished)
 
@@ -89,13 +84,11 @@ class QueueRequests:
 
     async def counts(self) -> QueueCounts:
         await self._point_to_groups()
-        return to_counts(await compat.read_counts(self._request, self._path))
+        return to_counts(await self._request(f"{self._path}/counts", "waiting"))
 
     async def jobs(
         self, state: State | None, task: str | None, limit: int, with_args: bool
     ) -> list[ListedJob]:
-        if with_args:
-            await self._require("allJobs", "listing jobs with their arguments")
         await self._point_to_groups()
         jobs: list[Any] = []
         async for page in _pages(
@@ -124,7 +117,6 @@ class QueueRequests:
         return count
 
     async def _scan(self, route: str, search: Search, **fields: object) -> AsyncIterator[Any]:
-        await self._require("jobSearch", "searching jobs")
         examined = 0
         async for page in _pages(
                 lambda body: self._request(f"{self._path}/{route}", "examined", to_json(body)),
@@ -140,14 +132,11 @@ class QueueRequests:
     async def _point_to_groups(self) -> None:
         if self._declared and self._declared.defaults:  # it has tasks
             return
-        found, _ = await compat.read_queue(self._transport, self._path, self._deadline())
+        found = await read_queue(self._transport, self._name, self._deadline())
         if groups := found.get("consumerGroups"):
             self._mistakes.warn(
                 f"queue {self._name} has the consumer groups {', '.join(groups)}, which its own "
                 f"counts, jobs and clear_failed leave out; use its group({groups[0]!r})")
-
-    async def _require(self, feature: str, purpose: str) -> None:
-        compat.require(await compat.features(self._transport, self._deadline()), feature, purpose)
 
     async def _change_all(self, path: str, count: str, **filters: object) -> int:
         pages = _pages(lambda body: self._request(path, count, to_json(body)), **filters)
@@ -164,7 +153,7 @@ class QueueRequests:
             return await self._transport.request(path, body, expect=expect,
                                                  deadline=self._deadline())
         except BrokerError as error:
-            if not (self._declared and compat.is_not_found(error)):
+            if not (self._declared and is_not_found(error)):
                 raise
             return _UNUSED
 
@@ -180,7 +169,6 @@ class GroupRequests:
         self._path = f"consumer-groups/{quote(name, safe='')}/queues/{quote(queue._name, safe='')}"
 
     async def counts(self) -> GroupCounts:
-        await self._queue._require("groups", "the counts of a group")
         found = await self._queue._request(
             f"{self._queue._path}/counts?{urlencode({'group': self._name})}", "lagSeconds")
         return GroupCounts(found["waiting"], found["running"], found["ready"], found["dead"],
@@ -201,8 +189,6 @@ class GroupRequests:
                            parse_time(each["failedAt"])) for each in found[:limit]]
 
     async def retry_failed(self, to: str | None) -> int:
-        if to is not None:
-            await self._queue._require("replayToGroup", "replaying to another group")
         return await self._queue._change_all("dlq/replay", "replayed", **self._filter,
                                              toGroup=True if to is None else to)
 
@@ -216,7 +202,6 @@ class GroupRequests:
                         self._queue._name, self._name)
 
     async def seek_partition(self, partition: str, offset: int) -> int:
-        await self._queue._require("seekToOffset", "seeking to an offset")
         response = await self._queue._transport.request(
             f"{self._path}/partitions/{quote(partition, safe='')}/seek",
             to_json({"offset": offset}), expect="targetOffset", deadline=self._queue._deadline())

@@ -1,8 +1,7 @@
 """The results of a Queue's methods, and what a broker or the test mode does for them."""
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, fields
 from datetime import datetime
-from types import MappingProxyType
 from typing import Any, Literal, NamedTuple, Protocol
 
 from .groups import GroupBackend
@@ -13,43 +12,32 @@ FoundState = State | Literal["finished"]
 Progress = Callable[[int], object]
 
 
-class _Backlog(NamedTuple):
+@dataclass(frozen=True)
+class QueueCounts:
+    """The jobs in each state."""
+
     waiting: int
     running: int
     ready: int
     """The waiting jobs that can start now."""
     limited: int
     """The waiting jobs that a limit holds back."""
-
-
-class QueueCounts(_Backlog):
-    """The jobs in each state. As a tuple, it is (waiting, running, ready, limited).
-
-    The other counts are None with a broker before 0.3.0.
-    """
-
-    retrying: int | None = None
+    retrying: int
     """The waiting jobs whose back-off or postponement has not ended."""
-    scheduled: int | None = None
-    suspended: int | None = None
-    dead: int | None = None
-    completed: int | None = None
+    scheduled: int
+    suspended: int
+    dead: int
+    completed: int
     """This and the following count only tracked jobs, for as long as those are kept."""
-    cancelled: int | None = None
-    removed: int | None = None
-
-    def __repr__(self) -> str:
-        counts = self._asdict() | vars(self)
-        return f"QueueCounts({', '.join(f'{name}={count}' for name, count in counts.items())})"
+    cancelled: int
+    removed: int
 
 
-NO_JOBS: Mapping[str, int] = dict.fromkeys([*_Backlog._fields, *QueueCounts.__annotations__], 0)
+NO_JOBS: Mapping[str, int] = {each.name: 0 for each in fields(QueueCounts)}
 
 
 def to_counts(reported: Mapping[str, int]) -> QueueCounts:
-    counts = QueueCounts(*(reported[name] for name in _Backlog._fields))
-    vars(counts).update((name, reported.get(name)) for name in QueueCounts.__annotations__)
-    return counts
+    return QueueCounts(**{name: reported[name] for name in NO_JOBS})
 
 
 @dataclass(frozen=True)
@@ -65,21 +53,19 @@ class FoundJob(ListedJob):
     """An untracked job is "finished" if nothing records how it has ended."""
 
 
-class _RemovalTotals(NamedTuple):
+@dataclass(frozen=True)
+class Removal:
+    """The result of `Queue.remove_matching`.
+
+    Without `unfinished`, the attributes from `states` on are empty.
+    """
+
     removed: int
     started: int
     """The matching jobs that stay because they have started, or with `unfinished` are running."""
     scheduled: int
     """Those that stay because they are not due yet."""
-
-
-class Removal(_RemovalTotals):
-    """The result of `Queue.remove_matching`. As a tuple, it is (removed, started, scheduled).
-
-    The other attributes are empty without `unfinished`.
-    """
-
-    states: Mapping[str, int] = MappingProxyType({})
+    states: Mapping[str, int] = field(default_factory=dict)
     """The removed jobs by their former states: waiting, scheduled, retrying and suspended."""
     cancelled: int = 0
     """How many of the removed jobs were cancelled, so that their failure hooks run."""
@@ -88,20 +74,19 @@ class Removal(_RemovalTotals):
     paths: Sequence[str] = ()
     """Where the values of `args` were found, such as `args.user.id`."""
 
-    def __repr__(self) -> str:
-        fields = self._asdict() | vars(self)
-        return f"Removal({', '.join(f'{name}={value}' for name, value in fields.items())})"
-
 
 def to_removal(pages: Sequence[Any], unfinished: bool) -> Removal:
-    total = Removal(*(sum(page[name] for page in pages) for name in Removal._fields))
-    if unfinished:
-        total.states = {state: sum(page["states"].get(state, 0) for page in pages)
-                        for state in ("waiting", "scheduled", "retrying", "suspended")}
-        total.cancelled = sum(page["cancelled"] for page in pages)
-        total.schedules = sorted({key for page in pages for key in page["schedules"]})
-        total.paths = sorted({path for page in pages for path in page["paths"]})
-    return total
+    removed, started, scheduled = (sum(page[name] for page in pages)
+                                   for name in ("removed", "started", "scheduled"))
+    if not unfinished:
+        return Removal(removed, started, scheduled)
+    return Removal(
+        removed, started, scheduled,
+        states={state: sum(page["states"].get(state, 0) for page in pages)
+                for state in ("waiting", "scheduled", "retrying", "suspended")},
+        cancelled=sum(page["cancelled"] for page in pages),
+        schedules=sorted({key for page in pages for key in page["schedules"]}),
+        paths=sorted({path for page in pages for path in page["paths"]}))
 
 
 class Search(NamedTuple):

@@ -13,8 +13,7 @@ from ..base import greenlets
 from ..base.background import new_loop, result_of, start_loop
 from ..errors import BufferFullError, QueenError
 from ..jobs.registry import Registry
-from ..protocol.brokers import Brokers, tenant_claim
-from ..protocol.compat import DEFAULT_TENANT, tenant_of
+from ..protocol.brokers import DEFAULT_TENANT, Brokers, tenant_claim
 from ..protocol.message import Message, Receipt
 from ..protocol.transport import Transport
 from .outbox import Entry, Outbox
@@ -146,9 +145,9 @@ class Sender:
         return None if tenant == DEFAULT_TENANT else tenant
 
     async def _read_tenant(self) -> None:
-        me = await self._transport.request("/auth/me", expect="clusters", deadline=monotonic())
+        me = await self._transport.request("/auth/me", expect="tenant", deadline=monotonic())
         wanted = self._brokers.tenant and str(uuid.UUID(self._brokers.tenant))
-        actual = tenant_of(me, wanted)
+        actual = me["tenant"]
         if wanted and wanted != actual:
             raise QueenError(f"the App names tenant {wanted}, but the broker gives its requests to "
                              f"tenant {actual}; check the token and the option tenancy.header")

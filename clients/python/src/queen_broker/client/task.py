@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Se
 from datetime import tzinfo
 from functools import update_wrapper
 from time import time
-from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 from uuid import UUID, uuid4
 
 from ..base.arguments import Signature, to_json
@@ -85,18 +85,8 @@ class Task(Generic[P, R, E]):
     @property
     def schedules(self) -> Schedules:
         """Sets and removes recurring jobs at run time, such as one for each user."""
-        own = Schedules(self._producer, self.queue, self.name, self._schedule,
-                        self._options.get("connection") is not None)
-        return cast(Schedules, vars(self).get("schedules", own))
-
-    @schedules.setter
-    def schedules(self, value: Any) -> None:
-        """A program may keep data of its own under this name, as on any function."""
-        vars(self)["schedules"] = value
-
-    @schedules.deleter
-    def schedules(self) -> None:
-        vars(self).pop("schedules", None)
+        return Schedules(self._producer, self.queue, self.name, self._schedule,
+                         self._options.get("connection") is not None)
 
     def __repr__(self) -> str:
         return f"<task {self.name} of queue {self.queue}>"

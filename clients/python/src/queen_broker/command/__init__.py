@@ -27,14 +27,6 @@ from .log import configure_logging
 log = logging.getLogger("queen_broker")
 
 _EXIT_TIMEOUT = 5  # seconds for the threads and `atexit` hooks of the application; a guess
-# argparse takes any prefix that only one option has. Later options have these prefixes too.
-_ABBREVIATIONS = {
-    "--grace": ["--g"],
-    "--log-level": ["--l", "--lo", "--log", "--log-"],
-    "--max-memory": ["--m", "--ma", "--max", "--max-"],
-    "--queue": ["--q", "--qu", "--que", "--queu"],
-    "--recycle-memory": ["--r", "--re"],
-}
 
 
 class AppNotFound(Exception):
@@ -50,11 +42,7 @@ def duration(text: str) -> float:
 
 
 def add_worker_arguments(parser: argparse.ArgumentParser) -> None:
-    def add(name: str, **options: Any) -> None:
-        options.update(dest=parser.add_argument(name, **options).dest, help=argparse.SUPPRESS)
-        if name in _ABBREVIATIONS:
-            parser.add_argument(*_ABBREVIATIONS[name], **options)
-
+    add = parser.add_argument
     add("--concurrency", type=int, metavar="N", help="jobs of each queue that run at a time "
         f"(default: the slots or processes, or else {DEFAULT_CONCURRENCY})")
     add("--slots", type=int, metavar="N", help="jobs of all queues together that run at a time")

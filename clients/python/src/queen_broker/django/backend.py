@@ -24,7 +24,6 @@ from ..client.handle import JobStatus
 from ..client.task import Task
 from ..errors import JobNotFoundError, Postpone, decisive, is_permanent
 from ..jobs.job import current_job
-from ..protocol.message import RandomJobId
 from .project import app
 
 _STATUSES = {
@@ -72,7 +71,7 @@ class QueenBackend(BaseTaskBackend):
         now = timezone.now()
         result = self._result(task, result_id, JobStatus("waiting", created_at=now), args, kwargs)
         _declared[key][2].options(
-            job_id=RandomJobId(result_id), priority=max(math.ceil(task.priority / 20), 0),
+            id=result_id, priority=max(math.ceil(task.priority / 20), 0),
             delay=max((task.run_after or now) - now, timedelta()),
         ).enqueue(result.args, result.kwargs)
         task_enqueued.send(type(self), task_result=result)

@@ -53,8 +53,6 @@ class HandlerOptions:
     is_workflow: bool = False
     interruptible: bool = False
     """Whether a cancellation interrupts a workflow's running steps, instead of letting them end."""
-    saves_failures: bool = True
-    """Whether a step's failure that the handler has caught is saved, so that replays repeat it."""
     is_hook: bool = False
     """Whether this is the handler that `notices.route` builds to call failure hooks."""
     at_most_once: bool = False

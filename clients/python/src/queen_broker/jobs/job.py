@@ -25,7 +25,6 @@ from ..base.durations import MAX_WAIT, Backoff, Duration, Time, check_retries, l
 from ..base.iso import parse_time
 from ..base.options import Mistakes, checked
 from ..errors import StepError
-from ..protocol.compat import takes_retry_limit
 from ..protocol.identity import REPLAY_PREFIX, Resets, idempotency_key
 from ..protocol.message import Call, Id, NewJob
 from ..protocol.queues import QueueSettings
@@ -34,8 +33,9 @@ from .interruption import Interruption as Interruption, new_event
 from .output import Output
 from .steps.children import Children
 from .steps.races import Winner
+from .steps.runner import StepOptions
 from .steps.states import Attempt
-from .steps.steps import JoinTimeout, StepOptions, Steps
+from .steps.steps import JoinTimeout, Steps
 
 T = TypeVar("T")
 Scalar = TypeVar("Scalar", str, bool, int, float)
@@ -454,14 +454,14 @@ class Job:
     def _count(self, handler: HandlerOptions, failures: int, deliveries: int) -> None:
         """Sets `failures` and `last_attempt` from the failures and deliveries that the job has had.
 
-        The handler's retry limit replaces the queue's limits if the broker supports that.
-        Otherwise, both apply.
+        The handler's retry limit replaces the queue's limits.
         """
         settings, self.failures = self._settings, failures
-        self.last_attempt = handler.retries is not None and failures >= handler.retries
-        if handler.retries is None or not takes_retry_limit(settings.is_current):
-            self.last_attempt |= (failures >= settings.retry_limit
-                                  or 0 < settings.max_deliveries <= deliveries)  # 0 is no limit
+        if handler.retries is not None:
+            self.last_attempt = failures >= handler.retries
+        else:
+            self.last_attempt = (failures >= settings.retry_limit
+                                 or 0 < settings.max_deliveries <= deliveries)  # 0 is no limit
 
     def _stop(self, reason: Interruption) -> None:
         """Asks the job to stop, without interrupting a step that is running.

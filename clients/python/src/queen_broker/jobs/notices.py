@@ -18,8 +18,8 @@ from urllib.parse import urlencode
 from ..base.arguments import to_json
 from ..base.background import complete, result_of
 from ..errors import ArgumentError, Postpone, QueenError, UnknownTask, ValidationError
-from ..protocol import compat
 from ..protocol.identity import Resets, first_ids, idempotency_key
+from ..protocol.message import STEPS_LISTING
 from .generators import is_unfinished
 from .handler_options import DeclaredHook
 from .job import DEFAULT_TIMEOUT, Handler, Job, task_name
@@ -136,7 +136,7 @@ def route(
         hooks as a coroutine for the worker's loop to await.
         """
         status = await _start(job, any(each.compensates for each in hooks), is_async)
-        listing = await _read(job, compat.steps_query(job._settings.features), is_async)
+        listing = await _read(job, STEPS_LISTING, is_async)
         failed = replace(_to_job(notice, name, task, listing, superseded=status != "saved"),
                          children=await _read_children(job, listing, is_async))
         # A hook must not undo the steps of a retried job, which goes on from those steps.
@@ -172,9 +172,7 @@ async def _start(job: Job, compensates: bool, is_async: bool) -> str:
     otherwise "saved". Raises Postpone if the hooks cannot start yet.
     """
     job_id = job.payload.get("jobId")
-    # An old broker does not record the start of hooks, and is asked only if one compensates.
-    is_recorded = compensates or compat.records_hooks(job._settings.features)
-    if not (job_id and job._attempt and is_recorded):
+    if not (job_id and job._attempt):
         return "saved"
     write = to_json({"op": "hook", "name": job_id, "compensates": compensates})
     response = await result_of(job._attempt.link(job, "write", write), is_async)
@@ -189,8 +187,6 @@ async def _start(job: Job, compensates: bool, is_async: bool) -> str:
 
 async def _read_children(job: Job, listing: Any, is_async: bool) -> dict[str, InvokedChild]:
     """Reads the outcome of each step that has exactly one child, as an `invoke` does."""
-    if not compat.lists_children_for_hooks(job._settings.features):
-        return {}
     children = {}
     for name in (each["name"] for each in listing.get("children", ()) if each["created"] == 1):
         page = await _read(job, f"children?{urlencode({'name': name})}", is_async)

@@ -10,8 +10,6 @@ from typing import Any, Protocol
 
 from ..base.arguments import to_json, to_stored
 from ..errors import StepError, describe
-from ..protocol.compat import too_old_for
-from ..protocol.queues import QueueSettings
 from .steps.states import Attempt
 from .steps.steps import Steps
 
@@ -28,7 +26,6 @@ class OutputJob(Protocol):
     """The members of `Job` that its Output uses. `job` imports this file, so it cannot be named."""
 
     attempt: int
-    _settings: QueueSettings
 
     @property
     def _is_replay(self) -> bool: ...
@@ -55,8 +52,6 @@ class Output:
 
     def write(self, value: object) -> None:
         """Implements `Job.write`."""
-        if "output" not in self._job._settings.features:
-            raise StepError(too_old_for("write"))
         step = self._step()
         if step is None and self._attempt.handler.is_workflow:
             raise StepError("a workflow can write only inside a step, because it replays the rest")

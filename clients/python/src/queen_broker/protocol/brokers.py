@@ -12,6 +12,7 @@ from urllib.request import getproxies, proxy_bypass
 from ..version import __version__
 
 USER_AGENT = f"queen-broker-python/{__version__}"
+DEFAULT_TENANT = "00000000-0000-0000-0000-000000000001"
 
 Token = str | Callable[[], str]
 Tls = ssl.SSLContext | str | os.PathLike[str]

@@ -13,6 +13,8 @@ from ..base.durations import Duration, milliseconds, seconds
 from ..base.options import checked_constructor
 
 _NAME = re.compile(r"(?!\.\.?\Z)[^\x00-\x1f\x7f-\x9f]+")
+STEPS_LISTING = "steps"
+"""The end of the path that lists a job's steps."""
 START_RECORD = "$start"
 """The name under which a job that runs at most once records its start."""
 CONTINUE = "$continue"
@@ -22,10 +24,6 @@ ONCE = "$once:"
 
 R = TypeVar("R", covariant=True)
 Id = str | int | uuid.UUID
-
-
-class RandomJobId(str):
-    """A job id that the library has made up, so nobody relies on it to drop a repetition."""
 
 
 @checked_constructor
@@ -82,7 +80,7 @@ class NewJob:
 
     @property
     def _has_chosen_job_id(self) -> bool:
-        return self.job_id is not None and not isinstance(self.job_id, RandomJobId)
+        return self.job_id is not None
 
 
 @dataclass(frozen=True)
@@ -134,7 +132,7 @@ def _is_name(name: object, max_bytes: int = 255) -> bool:
 
 
 def check_name(subject: str, name: str, max_bytes: int = 255) -> None:
-    """The broker would ignore an invalid job id, and a name must be usable in a path."""
+    """An invalid name would fail a whole request, and a name must be usable in a path."""
     if not _is_name(name, max_bytes):
         raise ValueError(f"{subject} must have 1 to {max_bytes} bytes and no control characters, "
                          f"and cannot be . or ..: {name!r}")

@@ -7,8 +7,7 @@ from typing import Any
 from urllib.parse import quote
 
 from ..base.arguments import to_json
-from ..errors import BrokerError, QueenError
-from . import compat
+from ..errors import BrokerError, QueenError, is_not_found
 from .transport import Transport
 
 log = logging.getLogger(__name__)
@@ -27,8 +26,6 @@ TASK_QUEUE = {
 }
 TASK_BACKOFF = (5, 3600)
 """The same delays in seconds, for the consumers of a queue that sets none."""
-# The broker removes these from a declaration only if the next one names their defaults.
-_NAMED_DEFAULTS = {"rateWindow": "bucket", "partitionRateWindow": "bucket", "weights": {}}
 
 
 @dataclass
@@ -54,8 +51,8 @@ class Declaration:
 
     @property
     def implied(self) -> dict[str, Any]:
-        """Ordered tasks and limits need individual acks. That is not declared as an option,
-        because the declaration of an older library would then undo it."""
+        """Ordered tasks and limits need individual acks. That is declared as a default and not
+        as an option, so that a queue can keep the cumulative acks of its consumer groups."""
         is_ordered = self.merged.get("ordering") == "partition"
         is_implied = is_ordered and (self.defaults or self.limits) and "ackMode" not in self.merged
         return {"ackMode": "individual"} if is_implied else {}
@@ -69,13 +66,7 @@ class QueueSettings:
     lease_seconds: int = 60
     retry_limit: int = 3
     max_deliveries: int = 0
-    counts_failures: bool = False
-    """Whether pops report a message's failures."""
-    is_current: bool = True
-    """From `compat.read_queue`, for the other functions of that module."""
     encrypted: bool = False
-    features: compat.Features = frozenset()
-    """The broker's. Only a worker asks for them."""
     keyed: bool = False
     has_notices: bool = False
     """Whether the queue is subscribed to failure notices."""
@@ -97,7 +88,7 @@ async def load_settings(
 
     declare: The broker remembers the declaration, in case the queue is deleted.
     apply: An existing queue takes the declared options that have changed. This is for a worker
-        whose version the broker cannot record.
+        whose role is too low for the broker to record its version.
     encrypt: A missing queue is encrypted, unless its options say otherwise.
     """
     queue, wanted = declared.queue, declared.options
@@ -112,42 +103,46 @@ async def load_settings(
         found["unsetOptions"] = response.get("unsetOptions", ())
         return response["options"]
 
-    found, is_current = await compat.read_queue(transport, queue_path(queue), deadline)
+    found = await read_queue(transport, queue, deadline)
     options = found.get("options")
     if declared.is_empty:
-        missing = QueueSettings(is_current=is_current)
-        return _to_settings(options, is_current, found) if options else missing
+        return _to_settings(options, found) if options else QueueSettings()
     if encrypt and not options:
         defaults = {**defaults, "encryptionEnabled": True}
     if options and not declare:
-        return _to_settings(options, is_current, found)
-    needs_features = declared.keyed or wanted is not None
-    known = await compat.features(transport, deadline) if needs_features else frozenset()
-    keyed = compat.known_options(known, {"keyed": True}) if declared.keyed else {}
-    if wanted is not None:
-        wanted = compat.supported_options(known, queue, wanted, declared.limits, apply)
-        defaults |= compat.known_options(known, _NAMED_DEFAULTS)
+        return _to_settings(options, found)
+    keyed = {"keyed": True} if declared.keyed else {}
     # Without App.queue, a declaration of options would erase that of another program.
     defaults, wanted = {**defaults, **keyed}, None if wanted is None else {**wanted, **keyed}
-    obstacle = compat.obstacle_to_declaring(is_current)
-    if not obstacle:
-        extra = {"options": wanted} if wanted is not None and (apply or not options) else {}
-        try:
-            if apply and declared.implied and options and options["ackMode"] == "cumulative":
-                await configure(mode="merge", options=declared.implied)
-                log.info("queue %s now has individual acks", queue)
-            options = await configure(mode="declare", defaults=defaults, **extra)
-            if apply and keyed and wanted is None and not options["keyed"]:
-                options = await configure(mode="merge", options=keyed)
-        except BrokerError as error:
-            if error.status != 403:
-                raise
-            obstacle = str(error)
+    extra = {"options": wanted} if wanted is not None and (apply or not options) else {}
+    obstacle = None
+    try:
+        if apply and declared.implied and options and options["ackMode"] == "cumulative":
+            await configure(mode="merge", options=declared.implied)
+            log.info("queue %s now has individual acks", queue)
+        options = await configure(mode="declare", defaults=defaults, **extra)
+        if apply and keyed and wanted is None and not options["keyed"]:
+            options = await configure(mode="merge", options=keyed)
+    except BrokerError as error:
+        if error.status != 403:
+            raise
+        obstacle = str(error)
     # This changes nothing if the queue has been created meanwhile.
     options = options or await configure(mode="create", options={**defaults, **(wanted or {})})
     if apply and obstacle:
         _check_unapplied(declared, {**declared.implied, **(wanted or keyed)}, options, obstacle)
-    return _to_settings(options, is_current, found)
+    return _to_settings(options, found)
+
+
+async def read_queue(transport: Transport, queue: str, deadline: float) -> Any:
+    """Returns the broker's response with the queue's options, or `{}` if the queue is missing."""
+    try:
+        return await transport.request(f"{queue_path(queue)}/options", expect="options",
+                                       deadline=deadline)
+    except BrokerError as error:
+        if not is_not_found(error):
+            raise
+        return {}
 
 
 def log_warnings(queue: str, warnings: Iterable[str]) -> None:
@@ -160,7 +155,7 @@ def _check_unapplied(declared: Declaration, wanted: Any, options: Any, obstacle:
     """A limit with another value is no reason to stop, because an operator may have set it."""
     differing = [name for name, value in wanted.items() if options.get(name) != value]
     for name in differing:
-        is_unset = not options.get(name) or options[name] == _NAMED_DEFAULTS.get(name)
+        is_unset = not options.get(name) or options[name] == "bucket"  # the default window
         if is_unset and (name in declared.limits or name == "encryptionEnabled"):
             kind = "limit" if name in declared.limits else "option"
             raise QueenError(
@@ -169,27 +164,23 @@ def _check_unapplied(declared: Declaration, wanted: Any, options: Any, obstacle:
         log.warning("cannot set %s of queue %s: %s", ", ".join(differing), declared.queue, obstacle)
 
 
-async def subscribe(transport: Transport, queue: str, deadline: float = math.inf) -> bool:
-    """Asks for the queue's failure notices. Returns False if the broker has none."""
-    if has_notices := compat.has_notices(await compat.features(transport, deadline)):
-        await transport.request(f"{queue_path(queue)}/notices", "", expect="queue",
-                                deadline=deadline)
-    return has_notices
+async def subscribe(transport: Transport, queue: str, deadline: float = math.inf) -> None:
+    """Asks for the queue's failure notices."""
+    await transport.request(f"{queue_path(queue)}/notices", "", expect="queue", deadline=deadline)
 
 
 def queue_path(queue: str) -> str:
     return f"resources/queues/{quote(queue, safe='')}"
 
 
-def _to_settings(options: Mapping[str, Any], is_current: bool, found: Any) -> QueueSettings:
+def _to_settings(options: Mapping[str, Any], found: Any) -> QueueSettings:
     ordered = options["ordering"] != "none"
     ages = [options.get("maxWaitTimeSeconds"),
             options.get("retentionEnabled") and options.get("retentionSeconds"),
-            "ttl" not in found.get("unsetOptions", ()) and options.get("ttl")]
+            options.get("ttl")]
     return QueueSettings(
         ordered, found.get("workerLeaseTime", options["leaseTime"]), options["retryLimit"],
-        options["maxDeliveries"],
-        is_current=is_current, encrypted=options.get("encryptionEnabled", False),
+        options["maxDeliveries"], encrypted=options.get("encryptionEnabled", False),
         keyed=options.get("keyed", False), has_notices=found.get("failureHooks", False),
         cumulative=ordered and options.get("ackMode") != "individual",
         has_retry_delay=("retryDelay" not in found.get("unsetOptions", ())

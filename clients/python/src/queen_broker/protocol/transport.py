@@ -2,7 +2,7 @@
 
 Every request of this library is safe to repeat, so an outage leads to another attempt, on the next
 broker if there are several. A network error, a temporary status and any response that is not the
-broker's own count as an outage.
+broker's own count as an outage. No request is sent before the brokers' version is checked.
 """
 import asyncio
 import atexit
@@ -23,8 +23,8 @@ import aiohttp
 
 from ..base import durations, greenlets
 from ..errors import BrokerError, UnavailableError, describe, is_undecryptable
-from . import compat
 from .brokers import Address, Brokers, check_token
+from .version_check import BrokerVersionError, VersionCheck
 
 log = logging.getLogger(__name__)
 
@@ -74,6 +74,7 @@ class Transport:
         self.waits = 0
         """How many callers wait for a job. They count themselves."""
         self._brokers = brokers
+        self._version = VersionCheck(brokers)
         self._current = 0
         self.failing = False
         self._token: str | None = None
@@ -92,7 +93,8 @@ class Transport:
         on_headers: OnHeaders | None = None, must_wait: Callable[[], bool] | None = None,
         read: Callable[[str], Any] | None = None, is_poll: bool = False,
     ) -> Any:
-        """Returns the parsed response, or None for 204. Raises BrokerError or UnavailableError.
+        """Returns the parsed response, or None for 204. Raises BrokerError, UnavailableError or
+        BrokerVersionError.
 
         path: Relative to /api/v1/, unless it starts with a slash.
         expect: A field by which the broker's object is recognized, or None for an array.
@@ -105,24 +107,63 @@ class Transport:
         read: Replaces `parse` for a successful response.
         is_poll: It takes a permit of another kind, so that polls never delay other requests.
         """
-        addresses = self._brokers.addresses
         path = path if path.startswith("/") else f"/api/v1/{path}"
         method = method or ("GET" if body is None else "POST")
         permits = self._poll_permits if is_poll else self._permits
+
+        async def send(address: Address) -> Any:
+            timeout = wait + _timeout_until(deadline)
+            permit: Any = nullcontext() if wait else permits
+            async with permit:
+                return await self._with_token(partial(
+                    self._send, address, method, path, body, expect, timeout, on_headers,
+                    read or parse))
+
+        return await self._repeat(send, deadline, max_pause, must_wait)
+
+    async def check_version(self) -> None:
+        """Makes only the check that precedes a request, and waits for a broker if need be."""
+        if not self._version.has_passed:
+            await self._repeat(lambda _: asyncio.sleep(0), math.inf, _MAX_RETRY_AFTER, None)
+
+    async def token(self, rejected: str | None = None) -> str | None:
+        source = self._brokers.token
+        if not callable(source):
+            return source
+        async with self._token_lock:  # concurrent requests share one call of the function
+            if self._token is None or self._token == rejected:
+                token = await asyncio.to_thread(source)
+                try:
+                    self._token = check_token(token)
+                except ValueError as error:
+                    raise BrokerError(str(error), 401, "unauthorized") from None
+            return self._token
+
+    async def close(self) -> None:
+        await self._session.close()
+        _open.pop(self, None)
+
+    async def _repeat(
+        self, send: Callable[[Address], Awaitable[Any]], deadline: float, max_pause: float,
+        must_wait: Callable[[], bool] | None,
+    ) -> Any:
+        """Makes attempts until one succeeds. See `request` for the arguments."""
+        addresses = self._brokers.addresses
         backoff = _FIRST_PAUSE
         for attempt in itertools.count(1):
             while must_wait and must_wait():
                 await asyncio.sleep(_FIRST_PAUSE)
             broker = self._current
             address = addresses[broker]
-            timeout = wait + min(max(deadline - monotonic(), _MIN_ATTEMPT), _MAX_ATTEMPT)
-            send = partial(self._send, address, method, path, body, expect, timeout, on_headers,
-                           read or parse)
             try:
-                permit: Any = nullcontext() if wait else permits
-                async with permit:
-                    response = await self._with_token(send)
+                if not self._version.has_passed:
+                    timeout = _timeout_until(deadline)
+                    await self._version.attempt(
+                        address, partial(self._read_version, address, timeout), timeout)
+                response = await send(address)
                 break
+            except BrokerVersionError:
+                raise
             except Exception as error:
                 rejection = error if isinstance(error, BrokerError) else None
                 if rejection and (not rejection.temporary or is_undecryptable(rejection)):
@@ -153,22 +194,11 @@ class Transport:
         self.failing = False
         return response
 
-    async def token(self, rejected: str | None = None) -> str | None:
-        source = self._brokers.token
-        if not callable(source):
-            return source
-        async with self._token_lock:  # concurrent requests share one call of the function
-            if self._token is None or self._token == rejected:
-                token = await asyncio.to_thread(source)
-                try:
-                    self._token = check_token(token)
-                except ValueError as error:
-                    raise BrokerError(str(error), 401, "unauthorized") from None
-            return self._token
-
-    async def close(self) -> None:
-        await self._session.close()
-        _open.pop(self, None)
+    async def _read_version(self, address: Address, timeout: float) -> object:
+        response = await self._with_token(partial(
+            self._send, address, "GET", "/api/v1/capabilities", None, "version", timeout, None,
+            parse))
+        return response["version"]
 
     async def _with_token(self, send: Callable[[str | None], Awaitable[Any]]) -> Any:
         token = await self.token()
@@ -225,6 +255,11 @@ def parse(text: str) -> Any:
         return json.loads(text, parse_int=lambda s: int(s) if len(s) < 640 else Decimal(s))
 
 
+def _timeout_until(deadline: float) -> float:
+    """Returns the seconds for one attempt."""
+    return min(max(deadline - monotonic(), _MIN_ATTEMPT), _MAX_ATTEMPT)
+
+
 def _has(value: object, field: str | None) -> bool:
     if field is None:
         return isinstance(value, list) and bool(value) and isinstance(value[0], dict)
@@ -233,7 +268,7 @@ def _has(value: object, field: str | None) -> bool:
 
 def _to_error(status: int, body: Any, text: str, retry_after: str) -> BrokerError:
     seconds = durations.retry_after(retry_after) or 0
-    code = compat.error_code(status, body) if status >= 400 and _has(body, "error") else None
+    code = body.get("code") if status >= 400 and _has(body, "error") else None
     if isinstance(code, str):
         reason = ": ".join(str(body[key]) for key in ("error", "detail") if body.get(key))
         return BrokerError(f"{reason} (status {status})", status, code, seconds)

@@ -22,7 +22,6 @@ from ..errors import BrokerError, JobFailedError, StepError, UnknownTask, descri
 from ..jobs.job import Handler, Job, as_batch
 from ..jobs.notices import NO_HOOK, SUFFIX
 from ..jobs.registry import Subscription
-from ..protocol.compat import ALL_FEATURES
 from ..protocol.message import ONCE, Message, NewJob, Receipt
 from ..protocol.queues import QueueSettings
 from ..worker.report.outcome import RELEASED, Outcome, failed, is_failure
@@ -215,8 +214,7 @@ class Recorder:
         options = self._registry.queue(job.queue.removesuffix(SUFFIX)).merged
         default = "partition" if handler and handler.batch else None
         ordered = options.get("ordering", default) == "partition" and not job.queue.endswith(SUFFIX)
-        return QueueSettings(ordered, counts_failures=True,
-                             retry_limit=options.get("retryLimit", 3), features=ALL_FEATURES)
+        return QueueSettings(ordered, retry_limit=options.get("retryLimit", 3))
 
     def _link(self, job: RecordedJob, delivery: Job, kind: str, text: str) -> Future[Any]:
         if kind == "overrun":

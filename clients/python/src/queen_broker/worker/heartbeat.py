@@ -15,8 +15,6 @@ from typing import Any
 
 from ..base.arguments import to_json
 from ..errors import BrokerError, QueenError
-from ..protocol.compat import Features, after_upgrade, report_worker
-from ..protocol.workers import takes_groups, takes_labels
 from ..version import __version__
 from .common.logs import worker_logger
 from .common.state import WorkerState
@@ -39,7 +37,8 @@ class Heartbeat:
     def __init__(self, state: WorkerState, app: str | None, pools: list[Pool]) -> None:
         self._state = state
         self._pools = pools
-        self._features: Features = frozenset()
+        self._may_send = False
+        """Whether a broker has passed the check of its version, and has rejected no heartbeat."""
         self._fields = {
             "id": state.id, "app": app, "host": socket.gethostname(), "pid": os.getpid(),
             "library": f"python/{__version__}", "startedAt": _to_text(time())}
@@ -49,25 +48,26 @@ class Heartbeat:
         while True:
             interval = _INTERVAL
             try:
-                # An older broker is asked for its features each time, because it may be upgraded.
-                self._features = await after_upgrade(self._state.transport, self._features)
-                if response := await self._send(stopped=False):
-                    interval = max(response["intervalMs"] / 1000, 1)
+                await self._state.transport.check_version()
+                self._may_send = True
+                response = await self._send(stopped=False)
+                interval = max(response["intervalMs"] / 1000, 1)
             except QueenError as error:
                 if isinstance(error, BrokerError) and error.status in (400, 403):
-                    self._features = frozenset()  # without features, `stop` sends nothing either
+                    self._may_send = False
                     return log.warning("operators will not see this worker: %s", error)
             await asyncio.sleep(interval)
 
     async def stop(self) -> None:
         """Sends the last heartbeat, which says that the worker has stopped."""
         try:
-            await self._send(stopped=True)
+            if self._may_send:
+                await self._send(stopped=True)
         except QueenError as error:
             log.info("cannot report that the worker has stopped: %s", error)
 
     async def _send(self, stopped: bool) -> Any:
-        """Sends one heartbeat. Returns the response, or None if the broker is too old for it."""
+        """Sends one heartbeat, and returns the response."""
         running = sorted((call for pool in self._pools for call in pool.slots.running),
                          key=lambda call: call.created_at)
         # Queues take turns, so that the long jobs of one do not hide those of another.
@@ -78,17 +78,16 @@ class Heartbeat:
         of_jobs = [pool for pool in self._pools if not pool.subscription.source]
         report = {
             **self._fields, "stopped": stopped, "running": len(running), "queues": self._queues(),
-            "slots": self._slots(of_jobs),
+            "slots": self._slots(of_jobs), "labels": self._state.options.label_text,
             "sharesSlots": len(of_jobs) > 1 and of_jobs[0].scheduler.turns.is_shared,
             "jobs": [{"queue": (job := call.job).queue, "taskName": job.task, "jobId": job.job_id,
                       "partitionId": job.partition_id, "offset": job.offset,
                       "startedAt": _to_text(time() - monotonic() + call.created_at),
                       "timeoutMs": round(min(call.handler.timeout, _MAX_TIMEOUT) * 1000)}
                      for call in longest[:_MAX_JOBS]]}
-        if takes_labels(self._features):
-            report["labels"] = self._state.options.label_text
         # With a deadline of now, each broker is tried only once.
-        return await report_worker(self._state.transport, self._features, report, monotonic())
+        return await self._state.transport.request("workers", to_json(report), expect="intervalMs",
+                                                   deadline=monotonic())
 
     def _slots(self, pools: list[Pool]) -> int:
         """Returns how many calls these pools can run at once, given the slots that they share."""
@@ -123,7 +122,7 @@ class Heartbeat:
         return {"slots": self._slots(pools),
                 "running": sum(len(pool.slots.running) for pool in pools),
                 "failedInARow": max(pool.endings.failed_in_a_row for pool in pools),
-                **({"groups": list(map(_group, pools))} if takes_groups(self._features) else {})}
+                "groups": list(map(_group, pools))}
 
 
 def _group(pool: Pool) -> dict[str, object]:

@@ -53,6 +53,7 @@ class Worker:
         self._options = options
         self._state: WorkerState | None = None
         self._stop_requested = False
+        self._is_main = False
         self._ended: Future[None] = Future()
         self._cleanup = AsyncExitStack()
 
@@ -83,6 +84,7 @@ class Worker:
 
     def run(self) -> None:
         """Runs the worker as the main activity of the process."""
+        self._is_main = True
         resumed = threading.Event()
 
         async def work() -> None:
@@ -154,7 +156,8 @@ class Worker:
         in_test_mode: bool, started_at: float,
     ) -> None:
         """Runs in the control loop for the worker's whole life. Raises the error that stops it."""
-        self._state = state = WorkerState(Transport(self._brokers), self._options, started_at)
+        self._state = state = WorkerState(
+            Transport(self._brokers), self._options, started_at, self._is_main)
         steps = StepRequests(state)
         if self._stop_requested:
             state.stop()

@@ -15,9 +15,9 @@ type Send = (...request: StepRequest) => Promise<StepResponse>;
  * Stores the children, in chunks that fit into a request. `head` has the fields that every chunk repeats. Each child
  * gets at least the parent's `resumePriority`.
  *
- * With `asList`, no child starts until the last chunk has arrived, and the first complete list wins. Without it, which
- * is how older libraries and brokers work, each chunk starts at once. The response then says how many children the
- * broker has, so this continues where an earlier attempt has stopped.
+ * With `asList`, no child starts until the last chunk has arrived, and the first complete list wins. A stored history may
+ * have a list that was begun without it. Each chunk then starts at once, and the response says how many children the
+ * broker has, so this continues where the earlier attempt has stopped.
  */
 export async function sendChildren(
   send: Send,

@@ -3,7 +3,6 @@
 //
 // To halt is to end the attempt whatever its handler does. The worker then sends the halt's outcome to the broker.
 import { describe, StepError, Suspended } from '../../base/errors.js';
-import { tooOldFor } from '../../protocol/compat.js';
 import { toStored } from '../../protocol/message.js';
 import { CONTINUE, MAX_STEP_BYTES } from '../../protocol/steps.js';
 import type { Workflow } from '../job.js';
@@ -39,8 +38,6 @@ export async function continueWith(
   let value: unknown;
   try {
     if (scope?.step ?? scope?.branch) fail('a workflow cannot continue inside a step or a race');
-    // Brokers got continuations together with the feature `entities`.
-    if (!job.features.includes('entities')) fail(tooOldFor('continueWith'));
     value = JSON.parse(toStored({ ...(job.payload as object), args: await workflow.toArgs(args) }, MAX_STEP_BYTES));
   } catch (error) {
     fail(`the arguments of the next run are invalid: ${describe(error)}`);

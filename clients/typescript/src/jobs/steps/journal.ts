@@ -4,11 +4,18 @@
 // The broker has two types of record, both identified by name. An entry is a finished step or wait, with its value or
 // failure. A pending record is a wait that has begun, a stored list of children, or a step between its retries.
 //
-// To halt is to end the attempt whatever its handler does. `job.dialect` says what the broker's version can store.
+// To halt is to end the attempt whatever its handler does.
 import { describe, StepError } from '../../base/errors.js';
 import { toStored } from '../../protocol/message.js';
-import { MAX_STEP_BYTES, members, RENEW, type Entry, type Pending, type StepResponse } from '../../protocol/steps.js';
-import type { Handler } from '../job.js';
+import {
+  LISTING_PATH,
+  MAX_STEP_BYTES,
+  members,
+  RENEW,
+  type Entry,
+  type Pending,
+  type StepResponse,
+} from '../../protocol/steps.js';
 import { OUTPUT } from '../output.js';
 import { labelsIn } from './race-names.js';
 import type { Replay } from './replay.js';
@@ -49,8 +56,8 @@ export class Journal {
   forgotten = new Map<string, number>();
   /**
    * The names of the lists of children that the broker has, in whole or in part. One that has neither an entry nor a
-   * pending record was begun with requests that have no list id, as an old broker needs. Each such request starts its
-   * children at once, whereas with an id none starts before the list is complete. That list must go on without an id.
+   * pending record was begun with requests that have no list id. Each such request starts its children at once,
+   * whereas with an id none starts before the list is complete. That list must go on without an id.
    */
   lists: string[] = [];
   /**
@@ -60,14 +67,12 @@ export class Journal {
   /** The name of the step whose value cannot be stored, if that has halted the attempt. */
   unstorable?: string;
   readonly #job: StepJob;
-  readonly #handler: Handler;
   readonly #replay: Replay;
   /** The requests that `recordCutOff` has sent, by the name of the step. */
   readonly #cutOff = new Map<string, Promise<unknown>>();
 
-  constructor(job: StepJob, handler: Handler, replay: Replay) {
+  constructor(job: StepJob, replay: Replay) {
     this.#job = job;
-    this.#handler = handler;
     this.#replay = replay;
     replay.onWithdrawn = ({ name }) => this.ahead.delete(name);
   }
@@ -76,24 +81,17 @@ export class Journal {
   async load(): Promise<void> {
     const job = this.#job;
     const replay = this.#replay;
-    const { repeatsFailures } = this.#handler;
     const { resumes } = replay.rules; // true for a workflow, and false for a task
-    const listing = await replay.send('read', job.dialect.listingPath);
+    const listing = await replay.send('read', LISTING_PATH);
     if (!listing) return;
     if (listing.status === 'rejected') return replay.halt(new StepError(listing.error));
     // This job is cancelled, and the listing may already be that of a newer job with the same id.
     if (listing.holderCancelled) return job.interrupt('cancelled');
-    job.dialect.learn(listing);
     this.hasMail = !!listing.messages?.length;
     if (listing.outputBytes !== undefined) job[OUTPUT].resume(listing);
-    if (resumes && job.dialect.workflowError) return replay.halt(job.dialect.workflowError);
-    for (const entry of listing.steps!) {
-      // A task with `saveFailures: false` forgets the failures that were saved before it had that option.
-      const repeats = repeatsFailures && entry.kind === 'failure';
-      if (!repeats || !(await this.reportFailure(entry.name, /* forget */ true))) this.entries.set(entry.name, entry);
-    }
-    for (const pending of listing.pending ?? []) this.pending.set(pending.name, pending);
-    replay.takes.load(listing.steps!, listing.pending ?? []);
+    for (const entry of listing.steps!) this.entries.set(entry.name, entry);
+    for (const pending of listing.pending!) this.pending.set(pending.name, pending);
+    replay.takes.load(listing.steps!, listing.pending!);
     for (const { name, parent } of this.records) {
       this.names.add(name);
       // `parent` names the enclosing step or, for an `invoke` that owns its child, the enclosing races.
@@ -144,7 +142,6 @@ export class Journal {
    * Stores a failed call of a step that will be retried. `timeoutMs` is its back-off. Returns the time left of that.
    */
   async saveAttempt(step: Operation, error: unknown, attempts: number, timeoutMs: number): Promise<number> {
-    if (!this.#job.dialect.stores('attempt')) return timeoutMs;
     const response = await this.#writeError(step, { kind: 'attempt', attempts, timeoutMs }, toSaved(error));
     return (response ?? (await this.#replay.block(step))).remainingMs ?? timeoutMs;
   }
@@ -161,7 +158,7 @@ export class Journal {
    * its value is saved.
    */
   recordCutOff({ name, sort }: Operation): void {
-    if (sort !== 'step' || !this.#job.dialect.stores('interrupted') || this.#cutOff.has(name)) return;
+    if (sort !== 'step' || this.#cutOff.has(name)) return;
     this.#cutOff.set(name, this.#job.link('write', members({ op: 'save', kind: 'interrupted', name })));
   }
 
@@ -175,7 +172,6 @@ export class Journal {
    * runs again. Returns whether the broker has applied the request.
    */
   async reportFailure(name: string, forget: boolean): Promise<boolean> {
-    if (!this.#job.dialect.stores('failure')) return false;
     return (await this.#job.link('write', members({ op: 'fail', name, forget }))).status === 'saved';
   }
 
@@ -184,7 +180,7 @@ export class Journal {
    * request that has failed, if any.
    */
   async release(waits: readonly Entry[]): Promise<string | undefined> {
-    for (const { name } of this.#job.dialect.releasesWaits ? waits : []) {
+    for (const { name } of waits) {
       this.hasMail = true;
       const { status, error } = await this.#job.link('write', members({ op: 'release', name }));
       if (status === 'failed') return error;
@@ -194,11 +190,9 @@ export class Journal {
 
   /** Halts the attempt, because a step has run but its value cannot be stored. */
   haltAtUnstorable(name: string, cause: string): void {
-    const advice = this.#job.dialect.stores('unstorable')
-      ? '; the step has run, and runs again only if the job is retried with `forget`'
-      : '';
+    const advice = 'the step has run, and runs again only if the job is retried with `forget`';
     this.unstorable ??= name;
-    this.#replay.halt(new StepError(`the value of step ${name} cannot be stored: ${cause}${advice}`));
+    this.#replay.halt(new StepError(`the value of step ${name} cannot be stored: ${cause}; ${advice}`));
   }
 
   /**
@@ -208,8 +202,7 @@ export class Journal {
     // The conversion to UTF-8 replaces half of a character, which the cut may leave and the broker would reject.
     const message = Buffer.from(cause.slice(0, 500)).toString();
     this.haltAtUnstorable(step.name, message);
-    if (this.#job.dialect.stores('unstorable'))
-      await this.#write(step, { kind: 'unstorable' }, JSON.stringify({ message }));
+    await this.#write(step, { kind: 'unstorable' }, JSON.stringify({ message }));
     return this.#replay.block(step);
   }
 
@@ -226,7 +219,7 @@ export class Journal {
    * kind `attempt` does not, because it only records a step's failed call.
    */
   #write({ name, parent, durationMs }: Operation, fields: Fields, json: string): Promise<StepResponse | undefined> {
-    const head = this.#job.dialect.head({ name, parent: parent?.name, durationMs, ...fields });
+    const head = { name, parent: parent?.name, durationMs, ...fields };
     const tail = this.#replay.rules.resumes && fields.kind !== 'attempt' ? RENEW : '';
     return this.#replay.send('write', `"op":"save",${members(head)},"value":${json}${tail}`);
   }

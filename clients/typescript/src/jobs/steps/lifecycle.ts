@@ -28,8 +28,7 @@ import { TAKEN } from './takes.js';
 
 /**
  * The kinds of stored record that each sort of operation accepts. Any other kind means that changed code uses the name
- * for something else. Children accept `step`, because an empty list is saved as one for older brokers and by older
- * libraries.
+ * for something else. Children accept `step`, because a stored history may have an empty list as one.
  */
 const KINDS = {
   step: ['failure', 'step', 'unstorable', 'attempt'],
@@ -123,7 +122,7 @@ export class Lifecycle {
       if (replay.halted || this.#job.interruption) await replay.block(operation);
       const stored = this.#journal.entries.get(name);
       const pending = this.#journal.pending.get(name);
-      this.#claimName(name, sort, this.#job.dialect.kindOf(stored ?? pending));
+      this.#claimName(name, sort, (stored ?? pending)?.kind);
       // The step has run in an earlier attempt, but its value could not be stored. It must not run again.
       if (stored?.kind === 'unstorable') {
         this.#journal.haltAtUnstorable(name, (stored.value as { message: string }).message);
@@ -304,18 +303,11 @@ export class Lifecycle {
     // A new failure has no stored place, so it comes after every other outcome that is ready.
     await replay.finish(operation, Infinity);
     value.after = this.#seen;
-    // An older broker stores no failures. Nor can anything go on from one whose handler or enclosing step has ended.
-    const cannotBeSaved =
-      !this.#job.dialect.stores('failure') || (replay.ended && !operation.parent) || operation.parent?.hasEnded;
+    // Nothing can go on from a failure whose handler or enclosing step has ended.
+    const cannotBeSaved = (replay.ended && !operation.parent) || operation.parent?.hasEnded;
     // A workflow gets a copy of the error even now, so that this attempt sees the same as a replay.
     const error = this.#rules.keepsFailures ? this.rebuild(value) : cause;
-    return this.#throw({
-      operation,
-      value,
-      error,
-      origins,
-      state: cannotBeSaved || this.#handler.repeatsFailures ? 'dropped' : 'unsaved',
-    });
+    return this.#throw({ operation, value, error, origins, state: cannotBeSaved ? 'dropped' : 'unsaved' });
   }
 
   /** Returns a copy of a saved error. */

@@ -19,7 +19,6 @@
 // An entry is the stored outcome of a step, and the journal has those of earlier attempts. A halt ends the attempt
 // whatever its handler does, as when the job begins to wait.
 import { isPostpone, StepError } from '../../base/errors.js';
-import type { StepDialect } from '../../protocol/compat.js';
 import { members } from '../../protocol/steps.js';
 import type { RaceBranches, Winner } from './api.js';
 import type { Functions } from './functions.js';
@@ -36,7 +35,6 @@ interface Surroundings {
   readonly replay: Replay;
   readonly journal: Journal;
   readonly owned: OwnedChildren;
-  readonly dialect: StepDialect;
   /** Saves a value as a step of this name. */
   readonly save: (step: string, value: unknown) => Promise<unknown>;
   /** Marks a saved step as reached, without waiting for its place in the order in which a replay delivers entries. */
@@ -75,16 +73,15 @@ export async function runRace(around: Surroundings, race: string, given: RaceBra
   const isKnownLoser = (name: string) => (saved ?? name) !== name;
   const branches = names.map((name) => new Branch(race, name, isKnownLoser(name), scope?.branch));
   const { winner, ending, goesOn } = await runBranches(around, branches, given, saved, late);
-  // In a late race, the branch that had originally ended first has the last turn.
-  const firstHasWon = winner.name === late?.turns.at(-1);
   if (saved === undefined && goesOn) {
     const losers = branches.filter((each) => each !== winner);
     const stopped = await owned.stopLosers(losers, scope);
     owned.endedRaces.push(race);
-    // A late race may have to make messages unread again, so it needs a broker that `releasesWaits`.
-    const found = !late && around.dialect.releasesWaits && findLate(winner, losers, stopped);
+    const found = !late && findLate(winner, losers, stopped);
     if (late) {
-      // If the branch that had ended first loses after all, it releases the signals and messages that it has taken.
+      // The branch that had ended first has the last turn. If it loses after all, it releases the signals and messages
+      // that it has taken.
+      const firstHasWon = winner.name === late.turns.at(-1);
       for (const name of firstHasWon ? [] : late.waits) await replay.send('write', members({ op: 'release', name }));
     } else if (found) {
       // Some branches are late. They get their turns in the next attempt, which finds this record.
@@ -94,11 +91,7 @@ export async function runRace(around: Surroundings, race: string, given: RaceBra
   }
   // If the winner has thrown, this await throws before the winner is saved. That save is a step, so it would also save
   // the failure behind the error, and a retry would then get that failure instead of running its step again.
-  //
-  // The await is skipped if the first branch has won a late race, unless the attempt is ending with a halt or a
-  // `Postpone`. That winner is saved even after an error, because during an upgrade the next attempt may run on version
-  // 0.5.0 of the library. That version keeps a saved winner, but ignores `record`, and would continue the late branch.
-  if (!(firstHasWon && goesOn)) await ending;
+  await ending;
   await around.save(race, winner.name);
   return ending;
 }

@@ -15,7 +15,14 @@
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import { lacksKey, QueenError, StepError, Suspended, WaitsForKey } from '../../base/errors.js';
 import { now } from '../../base/time.js';
-import { members, type Entry, type StepRequest, type StepResponse } from '../../protocol/steps.js';
+import {
+  members,
+  type Entry,
+  type StepRequest,
+  type StepResponse,
+  type Suspension,
+  type Wait,
+} from '../../protocol/steps.js';
 import { RELEASED, UNDECRYPTABLE, type Outcome } from '../outcome.js';
 import type { Branches } from './branches.js';
 import type { RaceGuesser } from './race-guessing.js';
@@ -175,7 +182,7 @@ export class Replay {
    * saved, so the job is released immediately.
    */
   runAgain(step: string, scope?: Scope): Promise<never> {
-    const wait = this.#job.dialect.suspension([{ name: step }]);
+    const wait = toSuspension([{ name: step }]);
     this.halt(new Suspended(`${this.#job.toString()} runs again after ${step}`), { status: 'postponed', wait });
     return this.blockAt(step, scope);
   }
@@ -437,28 +444,25 @@ export class Replay {
       if (!busy && paused.length === 0) return this.#endRun!();
     }
     const time = now();
-    const { dialect } = this.#job;
     const inState = (wanted: State) => paused.filter(({ state }) => state === wanted);
     const rests = inState('resting');
     const queued = this.#withoutYielding(inState('queued'), paused, busy);
     // With `overrun`, an enclosing step has timed out. The back-off then ends at once, so that the step throws that
     // error.
     const starting = [...queued, ...rests.filter(({ dueAt, overrun }) => dueAt <= time || overrun)];
-    // The job keeps its worker during a short back-off, and during any if the broker is too old to store one.
-    const staysForRest = rests.some(({ dueAt }) => !dialect.stores('attempt') || dueAt <= time + MAX_REST_MS);
+    // The job keeps its worker during a short back-off.
+    const staysForRest = rests.some(({ dueAt }) => dueAt <= time + MAX_REST_MS);
     const idle = !busy && starting.length === 0 && !staysForRest && paused.length > 0;
     if ((idle || starting.length > 0) && this.#branches.hasUnsaved) return this.#saveFailures();
     if (starting.length > 0) return starting.forEach((each) => this.#resume(each, 'active'));
-    // The guesser leaves out the receives that seem to have lost a `Promise.race`. An older broker cannot be polled, so
-    // `pollable` returns no wait for it.
+    // The guesser leaves out the receives that seem to have lost a `Promise.race`.
     const waits = this.guesser?.eligible(inState('waiting'), this.operations, this.#turn) ?? inState('waiting');
-    const polled = dialect.pollable(waits);
-    const yielding = inState('queued').filter((each) => yieldsTo(each, polled));
+    const yielding = inState('queued').filter((each) => yieldsTo(each, waits));
     if (yielding.length > 0) return void this.#poll(waits, yielding);
     const hasMoved = this.#moves !== this.#movesAtPoll;
-    if (polled.some(({ dueAt }) => (idle ? hasMoved : dueAt <= time))) return void this.#poll(waits);
+    if (waits.some(({ dueAt }) => (idle ? hasMoved : dueAt <= time))) return void this.#poll(waits);
     if (idle) return this.#suspend([...waits, ...rests, ...inState('postponed')], time);
-    const dueAt = Math.min(...[...polled, ...rests].map((each) => each.dueAt));
+    const dueAt = Math.min(...[...waits, ...rests].map((each) => each.dueAt));
     // A timer can fire slightly early, so one millisecond is added.
     if (dueAt < Infinity) this.#timer = setTimeout(() => this.schedule(), dueAt - time + 1);
   }
@@ -470,7 +474,7 @@ export class Replay {
     if (!queued.some(({ branch }) => branch)) return queued;
     // The candidates for going first are the waits, the queued steps, and the operations that are at work.
     const rivals = [
-      ...this.#job.dialect.pollable(paused.filter(({ isWait }) => isWait)),
+      ...paused.filter(({ isWait }) => isWait),
       ...queued.filter(({ sort }) => sort === 'step'),
       ...(busy ? [...this.operations].filter(({ isPaused }) => !isPaused) : []),
     ];
@@ -526,7 +530,7 @@ export class Replay {
     const delayMs = times.length > 0 ? Math.min(...times) : undefined;
     // If steps have only thrown `Postpone`, the job waits for nothing, and an ack with a delay is enough.
     const isPostponed = paused.every(({ state }) => state === 'postponed');
-    const wait = isPostponed ? undefined : this.#job.dialect.suspension(waits, delayMs, this.#job.resumePriority);
+    const wait = isPostponed ? undefined : toSuspension(waits, delayMs, this.#job.resumePriority);
     const error = new Suspended(`${this.#job.toString()} waits for ${paused.map(({ name }) => name).join(', ')}`);
     // A step that has thrown `Throttled` pauses its partition or queue, which only an ack can do. The job is then
     // postponed instead of suspended, and its waits are checked again after that pause.
@@ -547,4 +551,9 @@ export class Replay {
     operation.move('stopped');
     operation.reject(this.halted!.error);
   }
+}
+
+/** Returns the write that suspends a job for at most `timeoutMs`. It then has at least this priority. */
+function toSuspension(waits: Wait[], timeoutMs?: number, priority?: number): Suspension {
+  return { op: 'await', waits, suspend: true, timeoutMs, priority };
 }

@@ -1,6 +1,5 @@
 // The job as the files of this folder see it. `Attempt` creates the steps and implements this interface, so the steps
 // need not import that class.
-import type { Features, StepDialect } from '../../protocol/compat.js';
 import type { StepLink } from '../../protocol/steps.js';
 import type { Interruption, Job } from '../job.js';
 import type { JobOutput, OUTPUT } from '../output.js';
@@ -10,8 +9,6 @@ export interface StepJob extends Pick<Job, 'jobId' | 'queue' | 'task' | 'payload
   readonly hasSteps?: true;
   readonly isEncrypted?: boolean;
   readonly resumePriority?: number;
-  readonly features: Features;
-  readonly dialect: StepDialect;
   readonly interruption?: Interruption;
   readonly attemptSignal: AbortSignal;
   readonly [OUTPUT]: JobOutput;

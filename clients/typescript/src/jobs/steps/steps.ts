@@ -12,7 +12,7 @@
 // - An attempt halts when it must end whatever its handler does, as at a suspension.
 // - A failure is saved if the handler catches it and goes on. Later attempts then get the same error (branches.ts).
 // - The rules say how a tracked task differs from a workflow. `catchesHalts` and `waitsInSteps` are true for a task,
-//   and `keepsFailures` for a workflow. The job's `dialect` says what the broker's version supports.
+//   and `keepsFailures` for a workflow.
 //
 // This file has what is particular to each method, and the end of an attempt. lifecycle.ts has what all operations
 // share.
@@ -69,7 +69,7 @@ import { Replay } from './replay.js';
 import { TASK_RULES, WORKFLOW_RULES, type Rules } from './rules.js';
 import type { Operation } from './states.js';
 import type { StepJob } from './step-job.js';
-import { toSources } from './waits.js';
+import { toLength, toSources } from './waits.js';
 
 const DEFAULT_BACKOFF_MS = [1000, 60_000] as const;
 /**
@@ -77,7 +77,6 @@ const DEFAULT_BACKOFF_MS = [1000, 60_000] as const;
  * reports progress until a step ends would never see it end.
  */
 const MAX_REPORTS_IN_TURN = 100;
-const NO_CHILDREN: ChildCounts = { total: 0, completed: 0, dead: 0, cancelled: 0, removed: 0 };
 
 /** The steps, waits and children of one attempt. It creates and connects the other classes of this folder. */
 export class Steps {
@@ -104,7 +103,7 @@ export class Steps {
     const guesser =
       warnOfGuess && new RaceGuesser((text) => warnOfGuess(job.task ? `in task ${job.task}, ${text}` : text));
     this.replay = new Replay(job, this.#rules, this.#branches, guesser);
-    this.#journal = new Journal(job, handler, this.replay);
+    this.#journal = new Journal(job, this.replay);
     this.functions = new Functions(job, this.replay, this.#journal, this.#branches, handler.warn);
     this.#owned = new OwnedChildren(this.#journal, this.replay);
     this.#lifecycle = new Lifecycle(job, handler, log, {
@@ -257,7 +256,7 @@ export class Steps {
   async waitForAny(name: string, signals: readonly string[], timeoutMs = MAX_WAIT_MS): Promise<Signal> {
     const { kind, signal, value } = await this.#wait(name, 'wait', (isNew) => ({
       signals: toSources('signal', signals),
-      ...(isNew && { timeoutMs }),
+      ...(isNew && { timeoutMs: toLength(timeoutMs) }),
     }));
     if (kind !== 'timeout') return { name: signal ?? name, value };
     throw this.#endAt(name, new StepTimeoutError(`the signal ${signals.join(' or ')} has not arrived in time`));
@@ -267,7 +266,7 @@ export class Steps {
     this.#journal.hasMail = true;
     const entry = this.#wait(name, 'receive', (isNew) => ({
       topics: toSources('topic', topics),
-      ...(isNew && { timeoutMs }),
+      ...(isNew && { timeoutMs: toLength(timeoutMs) }),
     }));
     const message = entry.then(({ kind, topic, value }) => {
       if (kind !== 'timeout') return { topic: topic!, value };
@@ -288,11 +287,7 @@ export class Steps {
       this.#journal.ahead.delete(step);
       if (operation) replay.close(operation);
     };
-    return runRace(
-      { functions, replay, journal: this.#journal, owned: this.#owned, dialect: this.#job.dialect, save, reach },
-      name,
-      branches,
-    );
+    return runRace({ functions, replay, journal: this.#journal, owned: this.#owned, save, reach }, name, branches);
   }
 
   continueWith(args: object): Promise<never> {
@@ -305,7 +300,7 @@ export class Steps {
     await this.#wait(name, 'wait', (isNew) => ({
       signals: [name],
       sleep: true,
-      ...(isNew && { timeoutMs: durationMs }),
+      ...(isNew && { timeoutMs: toLength(durationMs) }),
     }));
   }
 
@@ -320,7 +315,7 @@ export class Steps {
    * Runs one child, and returns its result or throws its error. With `cancelOnTimeout`, it owns the child (owned.ts).
    */
   async invoke(name: string, call: Call, options?: Checked<JoinOptions>): Promise<unknown> {
-    const owns = options?.cancelOnTimeout && this.#job.dialect.ownsChildren(this.#log);
+    const owns = options?.cancelOnTimeout;
     // `invoked` makes the child store its result. Any value that is not a call is passed on, and rejected there.
     const children = await this.children(name, [call?.invoked?.() ?? call], options, owns);
     for await (const outcome of children.total === 1 ? children.outcomes() : []) {
@@ -340,8 +335,8 @@ export class Steps {
   async children(name: string, calls: Calls, options?: Checked<JoinOptions>, owns = false): Promise<Children> {
     const produce = async (operation: Operation, pending?: Pending) => {
       // With a `pending` record, an earlier attempt has stored the whole list. The wait for children is called a join.
-      const entry = pending ? undefined : await this.#create(operation, calls, options, owns);
-      return entry ?? this.#await(operation, { join: true, timeoutMs: MAX_WAIT_MS });
+      if (!pending) await this.#create(operation, calls, options, owns);
+      return this.#await(operation, { join: true, timeoutMs: MAX_WAIT_MS });
     };
     const { kind, value } = await this.#lifecycle.perform(name, 'list of children', produce, owns);
     if (kind === 'signal') throw new StepError(`step ${name} has received a signal instead of its children`);
@@ -354,33 +349,28 @@ export class Steps {
     return { ...counts, failed: counts.total - counts.completed, outcomes: () => readOutcomes(read, name) };
   }
 
-  /**
-   * Stores the children in the broker. An older broker cannot store an empty list, so that is saved as a step, and its
-   * entry is returned. Otherwise the result is `undefined`, and the caller waits for the children.
-   */
+  /** Stores the children in the broker. */
   async #create(
     operation: Operation,
     calls: Calls,
     options: Checked<JoinOptions> | undefined,
     owns: boolean,
-  ): Promise<Entry | undefined> {
+  ): Promise<void> {
     const { name, branch } = operation;
     // An owned child is stored with the names of its races, so that it can be stopped if a deploy removes its `invoke`.
     const parent = owns && branch ? toParent(branch.races) : operation.parent?.name;
-    const { dialect } = this.#job;
-    const timeout = checked(() => dialect.joinTimeout(options?.timeoutMs, options?.cancelOnTimeout));
+    const timeoutMs = options?.timeoutMs === undefined ? undefined : checked(() => toLength(options.timeoutMs!));
+    const cancelOnTimeout = options?.cancelOnTimeout || undefined;
     operation.owns = owns;
     await this.#lifecycle.admitWait(operation);
     if (owns) this.#owned.joins.add(operation);
     const list = [...(typeof calls === 'function' ? await this.functions.call(operation, calls) : calls)];
-    if (list.length === 0 && !dialect.stores('join')) return this.#journal.save(operation, NO_CHILDREN);
     // With `asList`, no child starts until the list is complete. If the broker already has a part of this list, an
-    // earlier attempt has begun it in the older form, which starts each chunk at once, and it must go on that way.
-    const asList = dialect.stores('join') && !this.#journal.lists.includes(name);
-    const head = dialect.head({ name, parent, ...timeout, owned: owns || undefined });
+    // earlier attempt has begun it without an id, which starts each chunk at once, and it must go on that way.
+    const asList = !this.#journal.lists.includes(name);
+    const head = { name, parent, timeoutMs, cancelOnTimeout, owned: owns || undefined };
     const send = (...request: StepRequest) => this.#lifecycle.send(operation, ...request);
     if (list.length > 0 || asList) await sendChildren(send, head, list, asList, this.#job);
-    return undefined;
   }
 
   /**
@@ -417,7 +407,7 @@ export class Steps {
     return this.#lifecycle.perform(name, sort, async (operation, pending) => {
       let wait: Partial<Wait>;
       try {
-        wait = this.#job.dialect.wait(name, describeWait(!pending));
+        wait = describeWait(!pending);
       } catch (error) {
         // A task may catch this error and wait again with valid arguments, so its name is freed and no failure is
         // saved.
@@ -471,7 +461,7 @@ export class Steps {
     if (endedAt !== undefined) await this.#journal.reportFailure(endedAt, /* forget */ false);
     const retryReplaysFailure = kept && !keepsFailures && !child && ending.status === 'failed';
     if (retryReplaysFailure) {
-      const advice = 'with saveFailures: false, a retry runs every failed step again';
+      const advice = 'to run the step again, throw an error that has its error as the cause, or an AggregateError';
       return {
         ...ending,
         error: withAdvice(ending.error!, `The failure of step ${kept.operation.name} was saved; ${advice}`),
@@ -496,7 +486,7 @@ export class Steps {
       !this.#journal.names.has(parent!) &&
       labelsIn(parent).length === 0;
     const names = this.#journal.records.filter(isSkipped).map(({ name }) => name);
-    if (names.length === 0 || !this.#job.dialect.stores('parent')) return;
+    if (names.length === 0) return;
     const listed = names.slice(0, 10).join(', ') + (names.length > 10 ? ` and ${names.length - 10} more` : '');
     this.#log.warn(`${this.#job.toString()} has ended without reaching these saved steps: ${listed}`);
   }

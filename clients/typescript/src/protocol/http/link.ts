@@ -6,11 +6,13 @@ import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
 import { urlToHttpOptions } from 'node:url';
 import { rememberingLookup } from './lookup.js';
-import type { Address, Broker, TransportSettings } from './settings.js';
+import { type Address, type Broker, type TransportSettings, USER_AGENT } from './settings.js';
 
 // These are guesses.
 const CONNECT_TIMEOUT_MS = 3000;
 const IDLE_TIMEOUT_MS = 4000;
+
+export const NO_PROGRESS = 'the connection made no progress in time';
 
 export interface Request {
   readonly method: string;
@@ -87,7 +89,7 @@ export class Link {
       abort = () => fail(signal!.reason as Error);
       signal?.addEventListener('abort', abort);
       outgoing.setTimeout(timeoutMs); // applies once the socket is connected
-      outgoing.on('timeout', () => fail(new Error('the connection made no progress in time')));
+      outgoing.on('timeout', () => fail(new Error(NO_PROGRESS)));
       outgoing.on('error', (error: NodeJS.ErrnoException) => {
         // The other side may close an idle connection just when it is used.
         if (!ended && outgoing.reusedSocket && error.code === 'ECONNRESET') resolve(this.send(request));
@@ -138,7 +140,7 @@ class TunnelAgent extends https.Agent {
     const path = `${isIP(host) === 6 ? `[${host}]` : host}:${options.port}`;
     const { url, basic } = this.#proxy;
     const proxy = targetOf(this.#proxy);
-    const headers = { host: path, ...(basic && { 'proxy-authorization': basic }) };
+    const headers = { host: path, 'user-agent': USER_AGENT, ...(basic && { 'proxy-authorization': basic }) };
     const request = clientFor(proxy).request({ ...proxy, method: 'CONNECT', path, headers, agent: false });
     const timer = setTimeout(() => request.destroy(new Error(`proxy ${url} did not connect`)), CONNECT_TIMEOUT_MS);
     const finish = (error: Error | null, stream?: Duplex) => {

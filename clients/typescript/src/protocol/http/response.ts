@@ -1,8 +1,7 @@
 // Tells the broker's responses from those of a proxy, whose status says nothing about the request.
 import { parseRetryAfter } from '../../base/durations.js';
 import { fixNames } from '../../base/error-names.js';
-import { BrokerError } from '../../base/errors.js';
-import { errorCode } from '../compat.js';
+import { BrokerError, hasStatus } from '../../base/errors.js';
 import type { Response } from './link.js';
 import type { Shape } from './shapes.js';
 
@@ -32,9 +31,7 @@ export function parse(response: Response, expect: Shape): unknown {
 
   const retryAfterMs = parseRetryAfter(headers['retry-after']) ?? 0;
   if (status >= 400) {
-    const fields = Object(body) as Record<string, unknown>;
-    const { error, detail } = fields;
-    const code = errorCode(status, fields);
+    const { error, code, detail } = Object(body) as Record<string, unknown>;
     if (typeof error === 'string' && typeof code === 'string') {
       const reason = typeof detail === 'string' && detail ? `${error}: ${detail}` : error;
       throw new BrokerError(`${reason} (status ${status})`, status, code, retryAfterMs);
@@ -48,4 +45,18 @@ export function parse(response: Response, expect: Shape): unknown {
     if (status === 413) throw new BrokerError('a proxy rejected the request as too large (status 413)', status);
   }
   throw new ForeignResponse(response, retryAfterMs);
+}
+
+export function isUnknownRoute(error: unknown): boolean {
+  return hasStatus(error, 404) && error.code === 'no_such_route';
+}
+
+/** Whether a 404 is about the queue or job, and not about the route. */
+export function isNotFound(error: unknown): boolean {
+  return hasStatus(error, 404) && !isUnknownRoute(error);
+}
+
+export function ignoreUnknownJob(error: unknown): undefined {
+  if (isNotFound(error)) return undefined;
+  throw error;
 }

@@ -1,10 +1,10 @@
 // Checks the options of a connection, and completes them from the environment.
-import { readFileSync } from 'node:fs';
 import { validateHeaderName, validateHeaderValue } from 'node:http';
 import type { ConnectionOptions } from 'node:tls';
+import { readTextFile } from '../../base/text-file.js';
 import { VERSION } from '../../version.js';
 
-const USER_AGENT = `queen-broker-node/${VERSION}`;
+export const USER_AGENT = `queen-broker-node/${VERSION}`;
 
 export interface TransportOptions {
   /**
@@ -55,7 +55,7 @@ export function toSettings(urls: string | readonly string[] | undefined, options
     validateHeaderValue(name, value);
     headers[name.toLowerCase()] = value;
   }
-  const ca = options.tls?.ca ?? (QUEEN_CA_FILE ? readFileSync(QUEEN_CA_FILE, 'utf8') : undefined);
+  const ca = options.tls?.ca ?? (QUEEN_CA_FILE ? readTextFile(QUEEN_CA_FILE) : undefined);
   if (typeof ca === 'string' && !ca.includes('-----BEGIN')) {
     throw new TypeError('tls.ca and the file QUEEN_CA_FILE must contain certificates in PEM format');
   }

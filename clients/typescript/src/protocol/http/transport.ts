@@ -5,10 +5,11 @@ import { tagNumbers } from '../../base/exact-json.js';
 import { warnOnce as logOnce, type Logger, type Warn } from '../../base/logger.js';
 import { now, pause } from '../../base/time.js';
 import { Link, type Response } from './link.js';
-import { ForeignResponse, parse } from './response.js';
+import { ForeignResponse, isUnknownRoute, parse } from './response.js';
 import type { TransportSettings } from './settings.js';
-import type { Shape } from './shapes.js';
+import { objectWith, type Shape } from './shapes.js';
 import type { Tokens } from './tokens.js';
+import { VersionCheck } from './version-check.js';
 
 // These are guesses. An attempt must be short enough to renew a 30 s lease through a second broker.
 const MIN_ATTEMPT_MS = 1000;
@@ -47,9 +48,19 @@ export interface Request extends RequestOptions {
   mustWait?: () => boolean;
 }
 
+/** How the transport of the keeper's thread differs from an App's. */
+interface Overrides {
+  maxConnections?: number;
+  warnOnce?: Warn;
+  /** Whether another thread of this process has checked the brokers' version. */
+  isChecked?: boolean;
+}
+
 export class Transport {
+  readonly warnOnce: Warn;
   readonly #links: readonly Link[];
   readonly #log: Logger;
+  readonly #versionCheck?: VersionCheck;
   #current = 0;
   #failing = false;
 
@@ -57,11 +68,12 @@ export class Transport {
     readonly settings: TransportSettings,
     readonly tokens: Tokens,
     log: Logger,
-    maxConnections = MAX_CONNECTIONS,
-    readonly warnOnce: Warn = logOnce(log),
+    { maxConnections = MAX_CONNECTIONS, warnOnce = logOnce(log), isChecked = false }: Overrides = {},
   ) {
+    this.warnOnce = warnOnce;
     this.#links = settings.brokers.map((broker) => new Link(broker, settings, maxConnections));
     this.#log = log;
+    this.#versionCheck = isChecked ? undefined : VersionCheck.of(settings.brokers);
   }
 
   /** Whether the last attempt of any request has failed. */
@@ -79,6 +91,42 @@ export class Transport {
 
   /** Like `request`, but also returns the text and the headers of the response. */
   async exchange<T>(path: string, request: Request): Promise<Response & { body: T }> {
+    if (this.#versionCheck?.hasPassed === false) await this.checkVersion(request);
+    return this.#repeat(request, (link) => this.#attempt<T>(link, path, request));
+  }
+
+  /**
+   * Rejects if the first broker that responds is older than this library. Every request begins with this.
+   * @throws BrokerVersionError, and the errors of `request`
+   */
+  async checkVersion({ deadline, signal }: RequestOptions): Promise<void> {
+    const check = this.#versionCheck;
+    if (!check || check.hasPassed) return;
+    const options = { deadline, signal };
+    await this.#repeat(options, async (link) => {
+      await this.tokens.get(); // other Apps may wait for this attempt, so it must not wait for a token
+      const read = () => this.#readVersion(link, options);
+      await check.run({ link, read, timeoutMs: attemptMs(options), signal });
+    });
+  }
+
+  /** Closes the idle connections. */
+  close(): void {
+    for (const link of this.#links) link.close();
+  }
+
+  async #readVersion(link: Link, options: RequestOptions): Promise<string | undefined> {
+    try {
+      const request = { ...options, expect: objectWith('version') };
+      return String((await this.#attempt<{ version: unknown }>(link, 'capabilities', request)).body.version);
+    } catch (error) {
+      if (isUnknownRoute(error)) return undefined;
+      throw error;
+    }
+  }
+
+  /** Calls `attemptOn` with one broker after another, until it succeeds, fails for good or runs out of time. */
+  async #repeat<T>(request: Omit<Request, 'expect'>, attemptOn: (link: Link) => Promise<T>): Promise<T> {
     const { deadline = Infinity, signal, urgent } = request;
     const count = this.#links.length;
     let untrusted = 0;
@@ -87,11 +135,7 @@ export class Transport {
       const broker = this.#current;
       const link = this.#links[broker]!;
       try {
-        const response = this.#withExactNumbers(await this.#send(link, path, request));
-        const unparsed = response.status === 200 && request.unparsed?.(response.text);
-        const body = (unparsed ? undefined : parse(response, request.expect)) as T;
-        this.#noteSuccess(link, response);
-        return { ...response, body };
+        return await attemptOn(link);
       } catch (error) {
         signal?.throwIfAborted();
         const rejection = error instanceof BrokerError ? error : undefined;
@@ -119,19 +163,22 @@ export class Transport {
     }
   }
 
-  /** Closes the idle connections. */
-  close(): void {
-    for (const link of this.#links) link.close();
+  async #attempt<T>(link: Link, path: string, request: Request): Promise<Response & { body: T }> {
+    const response = this.#withExactNumbers(await this.#send(link, path, request));
+    const unparsed = response.status === 200 && request.unparsed?.(response.text);
+    const body = (unparsed ? undefined : parse(response, request.expect)) as T;
+    this.#noteSuccess(link, response);
+    return { ...response, body };
   }
 
   async #send(link: Link, path: string, options: Request): Promise<Response> {
-    const { body, deadline = Infinity, waitMs = 0, signal, onHeaders } = options;
+    const { body, waitMs = 0, signal, onHeaders } = options;
     const request = {
       method: options.method ?? (body === undefined ? 'GET' : 'POST'),
       path: path.startsWith('/') ? path : `/api/v1/${path}`,
       body,
       token: await this.tokens.get(),
-      timeoutMs: Math.ceil(waitMs + Math.min(Math.max(deadline - now(), MIN_ATTEMPT_MS), MAX_ATTEMPT_MS)),
+      timeoutMs: attemptMs(options),
       waits: waitMs > 0,
       signal,
       onHeaders,
@@ -153,4 +200,9 @@ export class Transport {
     // For example, the queue's mode does not allow a priority or a job id.
     for (const warning of warnings) this.warnOnce(`the broker reports: ${warning}`);
   }
+}
+
+/** Returns how long an attempt that begins now may make no progress. */
+function attemptMs({ deadline = Infinity, waitMs = 0 }: RequestOptions): number {
+  return Math.ceil(waitMs + Math.min(Math.max(deadline - now(), MIN_ATTEMPT_MS), MAX_ATTEMPT_MS));
 }

@@ -5,7 +5,6 @@
 import { now } from '../../base/time.js';
 import type { Handler } from '../../jobs/job.js';
 import { RELEASED, type Outcome } from '../../jobs/outcome.js';
-import { ackFields } from '../../protocol/compat.js';
 import type { Delivery } from '../common/delivery.js';
 import type { Queue } from '../common/queue.js';
 import type { KeeperClient } from '../keeper/client.js';
@@ -93,7 +92,6 @@ export class Gate {
    * expiring: it was ready to start in time.
    */
   #released(delayMs?: number): Outcome {
-    const { reportsInterruptions } = ackFields(this.#queue.features, this.#queue.settings, /* hasTasks */ false);
-    return { ...RELEASED, delayMs, ...(reportsInterruptions && { interrupted: true }) };
+    return { ...RELEASED, delayMs, interrupted: true };
   }
 }

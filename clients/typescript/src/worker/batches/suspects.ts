@@ -14,7 +14,6 @@ import { now } from '../../base/time.js';
 import type { Attempt } from '../../jobs/attempt.js';
 import type { Handler, Policy } from '../../jobs/job.js';
 import type { Outcome } from '../../jobs/outcome.js';
-import { countsFailures } from '../../protocol/compat.js';
 import { isCumulative, type QueueSettings } from '../../protocol/queues.js';
 import type { Delivery, Sequence } from '../common/delivery.js';
 import type { Queue } from '../common/queue.js';
@@ -64,16 +63,12 @@ export class Suspects {
     this.#failedAttempts.set(message.partitionId, message.deliveryAttempt);
   }
 
-  /**
-   * Returns how many leases a batch's job has lost: its earlier deliveries that did not end in a failure. Returns 0 if
-   * the broker does not count failures.
-   */
+  /** Returns how many leases a batch's job has lost: its earlier deliveries that did not end in a failure. */
   losses(delivery: Delivery): number {
     const { deliveryAttempt, partitionId, failures = 0 } = delivery.message;
-    if (deliveryAttempt === 1) return 0;
-    const counts = this.#handlerOf(delivery) && countsFailures(this.#queue.features, this.#queue.settings);
+    if (deliveryAttempt === 1 || !this.#handlerOf(delivery)) return 0;
     const failed = Math.max(failures, this.#failedAttempts.get(partitionId) ?? 0);
-    return counts ? Math.max(deliveryAttempt - 1 - failed, 0) : 0;
+    return Math.max(deliveryAttempt - 1 - failed, 0);
   }
 
   /**
@@ -175,11 +170,11 @@ export function keepingRetries(outcome: Outcome, job: Attempt, { retries }: Poli
   // With the handler's own `retries`, the ack has a limit already. After the last attempt, no retry is left to keep.
   const usesQueueRetry = outcome.status === 'failed' && retries === undefined && !job.lastAttempt;
   if (!usesQueueRetry) return outcome;
-  const { retryLimit, maxDeliveries, oldBroker } = settings;
+  const { retryLimit, maxDeliveries } = settings;
   // Begin one delivery early, to keep that one for a crash in the job's last batch. There are two exceptions. If
   // `maxDeliveries` cuts `retryLimit` short, the job would gain a retry that the queue does not allow. In a cumulative
   // queue, the handler would see the same `attempt` twice.
   const spare = Number(retryLimit < maxDeliveries && !isCumulative(settings));
   const lacksDeliveries = maxDeliveries > 0 && maxDeliveries <= job.attempt + spare; // 0 means no limit
-  return lacksDeliveries && !oldBroker ? { ...outcome, retryLimit } : outcome;
+  return lacksDeliveries ? { ...outcome, retryLimit } : outcome;
 }

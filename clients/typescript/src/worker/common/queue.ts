@@ -1,9 +1,8 @@
 // What a worker knows about the queue of one subscription, which is a queue with a consumer group and its handlers.
 import type { Subscription } from '../../jobs/job.js';
-import type { Features } from '../../protocol/compat.js';
 import type { QueueSettings } from '../../protocol/queues.js';
 
-/** All parts of the subscription's pool read this. Only `fetch`, `Worker` and `Control` change it. */
+/** All parts of the subscription's pool read this. Only `fetch` and `Worker` change it. */
 export interface Queue {
   readonly subscription: Subscription;
   /** Whether the worker stops once its queues are empty. */
@@ -12,8 +11,6 @@ export interface Queue {
   concurrency: number;
   /** The queue's options, as last read from the broker. */
   settings: QueueSettings;
-  /** The features of the broker. */
-  features: Features;
   /** Whether the queue has a limit on its running jobs or its rate, as the last pop said. */
   limited: boolean;
 }

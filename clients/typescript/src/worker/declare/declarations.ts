@@ -6,10 +6,9 @@
 // docs/reference/declarations.md has the rules.
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { describe } from '../../base/errors.js';
+import { describe, hasStatus } from '../../base/errors.js';
 import { now, pause, within } from '../../base/time.js';
 import type { Internals } from '../../client/internals.js';
-import { declareVersion, knowsLiveWorkers, type Features } from '../../protocol/compat.js';
 import { objectWith } from '../../protocol/http/shapes.js';
 import type { Declaration } from '../../protocol/queues.js';
 import type { Declarer } from '../../protocol/schedules.js';
@@ -20,11 +19,18 @@ const DECLARATIONS_PER_RETENTION = 5;
 /** How long a stopping worker tries to end its declarations. A guess. */
 const STOP_TIMEOUT_MS = 3000;
 
+/** The broker's response to the declaration of a queue. */
+interface Declared {
+  status: string;
+  applied: string[];
+  detail?: string;
+  warnings?: string[];
+}
+
 /** Starts, repeats and ends the declarations of one worker. */
 export class Declarations {
   readonly #app: Internals;
   readonly #declarer: Declarer;
-  readonly #features: () => Features;
   readonly #signal: AbortSignal;
   readonly #timers: Timers;
   /** The declarations of the queues that the worker consumes. */
@@ -34,12 +40,11 @@ export class Declarations {
   /** The warnings in each queue's last response, so that only new ones are logged. */
   readonly #warnings = new Map<string, string[] | undefined>();
 
-  constructor(app: Internals, features: () => Features, signal: AbortSignal) {
+  constructor(app: Internals, signal: AbortSignal) {
     this.#app = app;
     this.#declarer = { ...app.ownership, worker: randomUUID() };
-    this.#features = features;
     this.#signal = signal;
-    this.#timers = new Timers(app, this.#declarer, features, signal);
+    this.#timers = new Timers(app, this.#declarer, signal);
   }
 
   /** Declares a queue for the first time. If it has failure hooks, this also asks the broker for failure notices. */
@@ -50,7 +55,7 @@ export class Declarations {
     if (declaration) {
       this.#queues.push(declaration);
       const isRecorded = await this.#declare(declaration, /* isFirst */ true);
-      // If the broker cannot record the version, `applyOnce` applies the options directly. It throws if the worker
+      // If the token may not record a version, `applyOnce` applies the options directly. It throws if the worker
       // must not run with the options that the queue then has.
       if (!isRecorded) await producer.queues.applyOnce(declaration, request);
     }
@@ -96,7 +101,6 @@ export class Declarations {
    * Otherwise that version would wait for the retention period.
    */
   async stop(): Promise<void> {
-    if (!knowsLiveWorkers(this.#features())) return;
     const { producer, log } = this.#app;
     const abandoned = new AbortController();
     setMaxListeners(0, abandoned.signal); // 0 lifts Node's limit, because the request of each queue listens
@@ -114,15 +118,17 @@ export class Declarations {
   }
 
   /**
-   * Sends a queue's declaration, and logs what is new in the response. Returns false if the broker has no versions, or
-   * if the token's role is too low for the first declaration.
+   * Sends a queue's declaration, and logs what is new in the response. Returns false if the token may not use the
+   * route, or if its role is too low for the first declaration.
    */
   async #declare({ queue, defaults, options }: Declaration, isFirst: boolean): Promise<boolean> {
     const { producer, log } = this.#app;
-    const fields = { queue, ...this.#declarer, defaults, options };
+    const body = JSON.stringify({ queue, ...this.#declarer, defaults, options });
     // The first declaration waits through an outage. A later one gets a single attempt, because the next round follows.
-    const request = { signal: this.#signal, deadline: isFirst ? undefined : now() };
-    const response = await declareVersion(producer.transport, this.#features(), fields, request);
+    const request = { body, signal: this.#signal, deadline: isFirst ? undefined : now(), expect: objectWith('status') };
+    const response = await producer.transport.request<Declared>('declarations', request).catch((error: unknown) => {
+      if (!hasStatus(error, 403)) throw error;
+    });
     const isForbiddenAtStart = isFirst && response?.status === 'forbidden';
     if (!response || isForbiddenAtStart) return false;
     if (response.applied.length > 0) log.info(`applied the options ${response.applied.join(', ')} to queue ${queue}`);

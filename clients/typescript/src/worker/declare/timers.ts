@@ -4,10 +4,9 @@
 // Each schedule is one timer. To *declare* the timers is to send their names and a hash of each, which is its
 // *version*. The broker's response says which of them the worker must *set*, by sending their whole content.
 import { createHash } from 'node:crypto';
-import { BrokerError, describe } from '../../base/errors.js';
+import { BrokerError, describe, hasStatus } from '../../base/errors.js';
 import { now } from '../../base/time.js';
 import type { Internals } from '../../client/internals.js';
-import { lacksRoute, repeatsTimers, supportedTimer, timerDeclaration, type Features } from '../../protocol/compat.js';
 import { objectWith } from '../../protocol/http/shapes.js';
 import type { RequestOptions } from '../../protocol/http/transport.js';
 import { KEY_PREFIX, toOperation, type Declarer, type Operation, type Timer } from '../../protocol/schedules.js';
@@ -30,7 +29,6 @@ interface Declared {
 export class Timers {
   readonly #app: Internals;
   readonly #declarer: Declarer;
-  readonly #features: () => Features;
   readonly #signal: AbortSignal;
   /**
    * The App's schedules, each as the request that sets its timer. They are encoded once, because the application may
@@ -39,13 +37,12 @@ export class Timers {
   readonly #timers: Operation[];
   /** The timers that this worker must not set, because a newer version of them applies. */
   #waiting: Operation[] = [];
-  /** False if the broker is too old for declarations of timers. They are then only set. */
+  /** False if the token may not declare timers. They are then only set. */
   #canDeclare = true;
 
-  constructor(app: Internals, declarer: Declarer, features: () => Features, signal: AbortSignal) {
+  constructor(app: Internals, declarer: Declarer, signal: AbortSignal) {
     this.#app = app;
     this.#declarer = declarer;
-    this.#features = features;
     this.#signal = signal;
     this.#timers = app.registry.schedules.map(toOperation);
   }
@@ -67,7 +64,7 @@ export class Timers {
       }
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
-      this.#canDeclare = !lacksRoute(error); // after any other rejection, a later declaration may succeed
+      this.#canDeclare = !hasStatus(error, 403); // after any other rejection, a later declaration may succeed
       if (ownership.owner) log.warn(`schedules that leave the code will not be removed: ${describe(error)}`);
     }
     await this.#setAll(this.#timers.filter((timer) => !this.#waiting.includes(timer)));
@@ -96,7 +93,7 @@ export class Timers {
 
   /** Whether the declaration of timers must be repeated, and ended at the stop. */
   #repeats(): boolean {
-    return this.#canDeclare && repeatsTimers(this.#features(), this.#declarer, this.#timers);
+    return this.#canDeclare && (Boolean(this.#declarer.owner) || this.#timers.length > 0);
   }
 
   #find({ queue, timerKey }: Timer): Operation | undefined {
@@ -115,7 +112,7 @@ export class Timers {
       version: createHash('sha256').update(JSON.stringify(timer)).digest('hex'),
       messageId: messageIds?.get(timer),
     }));
-    const body = JSON.stringify({ ...timerDeclaration(this.#features(), this.#declarer, timers), ...fields });
+    const body = JSON.stringify({ ...this.#declarer, timers, ...fields });
     const request = { body, signal: this.#signal, ...options, expect: objectWith('missing') };
     const declared = await producer.transport.request<Declared>('timers/declare', request);
     const waiting = (declared.waiting ?? []).map((timer) => this.#find(timer)!);
@@ -123,7 +120,7 @@ export class Timers {
       if (this.#waiting.includes(timer)) continue;
       log.warn(
         `${describeTimer(timer)} waits, because it is an older version; ` +
-          'it applies once the workers with newer code have stopped (see `queenctl workers`)',
+          'it applies once the workers with newer code have stopped (see `queenctl workers list`)',
       );
     }
     this.#waiting = waiting;
@@ -153,7 +150,7 @@ export class Timers {
     const { producer } = this.#app;
     const signal = this.#signal;
     await producer.createQueue(timer.queue, { signal });
-    const body = JSON.stringify([supportedTimer(this.#features(), timer)]);
+    const body = JSON.stringify([timer]);
     try {
       const request = { body, signal, expect: objectWith('results') };
       return (await producer.transport.request<Response>('timers', request)).results[0].messageId;

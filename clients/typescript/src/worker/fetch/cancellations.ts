@@ -5,14 +5,13 @@
 // tick. The lease then keeps a cancelled job from starting, or has it interrupted.
 import { describe } from '../../base/errors.js';
 import { now } from '../../base/time.js';
-import { isUnknownRoute } from '../../protocol/compat.js';
 import { objectWith } from '../../protocol/http/shapes.js';
 import type { Context, Lease, Position } from '../keeper/lease.js';
 
 const MAX_CHECKED_LEASES = 1000; // the broker's limit
 /** The time between two checks. With it, a worker learns of a cancellation within a second. */
 const CHECK_MS = 400;
-/** The pause after a failed check. It is long, because an older broker rejects every check. A guess. */
+/** The pause after a failed check. It is long, so that a lasting error does not fill the log. A guess. */
 const ERROR_PAUSE_MS = 100 * CHECK_MS;
 
 /** Polls for the cancelled jobs of all leases, with one request at a time. */
@@ -41,8 +40,7 @@ export class Cancellations {
       this.#checkAt = time + CHECK_MS;
     } catch (error) {
       if (state.closed.signal.aborted) return;
-      // An older broker lacks this route, and reports cancellations only when a lease is renewed.
-      if (!isUnknownRoute(error)) state.log.warn(`cannot check for cancelled jobs: ${describe(error)}`);
+      state.log.warn(`cannot check for cancelled jobs: ${describe(error)}`);
       this.#checkAt = now() + ERROR_PAUSE_MS;
     }
   }

@@ -6,7 +6,6 @@ import { BrokerError, describe } from '../../base/errors.js';
 import { pause } from '../../base/time.js';
 import { MAX_BATCH_SIZE, type Subscription } from '../../jobs/job.js';
 import type { Outcome } from '../../jobs/outcome.js';
-import { ackFields, supportedGather } from '../../protocol/compat.js';
 import type { Sequence } from '../common/delivery.js';
 import { MAX_POP } from '../common/limits.js';
 import type { Popped, Refill } from '../keeper/client.js';
@@ -123,10 +122,10 @@ export class Fetcher {
   }
 
   #request(batch: number): PopRequest {
-    const { subscription, settings, limited, features } = this.#pool.queue;
+    const { subscription, settings, limited } = this.#pool.queue;
     // With keys, limits or batches, a partition may deliver only one job, so a pop needs many partitions.
     const needsMany = settings.keyed || limited || subscription.hasBatches;
-    // `workerLeaseTime` is the lease that the broker recommends to a consumer which renews it. An older one has none.
+    // `workerLeaseTime` is the lease that the broker recommends to a consumer which renews it.
     const leaseSeconds = Math.min(settings.workerLeaseTime ?? settings.leaseTime, MAX_LEASE_SECONDS);
     return {
       queue: subscription.queue,
@@ -134,12 +133,12 @@ export class Fetcher {
       start: subscription.start,
       hasBatches: subscription.hasBatches,
       ordered: settings.ordering !== 'none',
-      ...ackFields(features, settings, /* hasTasks */ subscription.taskOf !== undefined),
+      reportsTasks: subscription.taskOf !== undefined,
       aliases: subscription.aliases,
       batch,
       partitions: Math.min(batch, needsMany ? MAX_POP : MAX_PARTITIONS, this.#pool.batches.suspects.maxPartitions),
       leaseSeconds,
-      gatherMs: supportedGather(features, this.#shared.gatherMs),
+      gatherMs: Math.ceil(this.#shared.gatherMs),
       // The acks of a queue with keys or a limit for each key, and those of failure hooks, do not wait for `gatherMs`.
       needsPromptAcks: Boolean(settings.keyed || settings.maxInFlight || subscription.noticesOf),
       waitMs: this.#waitMs(leaseSeconds),

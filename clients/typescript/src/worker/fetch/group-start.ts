@@ -38,7 +38,7 @@ export async function firstStart(
 /** Returns the broker's time in milliseconds since 1970, or NaN if the broker does not report it. */
 async function brokerTime(transport: Transport, signal: AbortSignal): Promise<number> {
   try {
-    const { headers } = await transport.exchange('capabilities', { signal, expect: objectWith('features') });
+    const { headers } = await transport.exchange('capabilities', { signal, expect: objectWith('version') });
     return Date.parse(headers.date ?? '');
   } catch (error) {
     if (error instanceof BrokerError) return NaN;

@@ -5,7 +5,6 @@
 import { describe } from '../../base/errors.js';
 import { now, pause } from '../../base/time.js';
 import type { Internals } from '../../client/internals.js';
-import { mayPollSettings } from '../../protocol/compat.js';
 import { IMPLICIT_QUEUE } from '../../protocol/queues.js';
 import type { Queue } from '../common/queue.js';
 
@@ -41,8 +40,6 @@ export async function watchSettings({ producer, log }: Internals, known: Queue, 
   for (let subscribedAt = now(); ;) {
     await pause(READ_INTERVAL_MS, signal);
     signal.throwIfAborted();
-    // An older broker reads every partition to report the settings, which is too slow for an ordered queue.
-    if (!mayPollSettings(known.settings)) return;
     const { ordering, encryptionEnabled } = known.settings;
     try {
       known.settings = (await queues.read(queue, { signal })) ?? IMPLICIT_QUEUE;

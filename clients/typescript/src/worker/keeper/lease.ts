@@ -280,12 +280,11 @@ export class Lease {
     const { labels, labelIndexes, offsets, queuedAt } = this.#summary;
     const job = `${labels[labelIndexes[index]!]},"offset":${offsets[index]}`;
     const startedAt = this.times[2 * index];
-    const { reportsTasks, reportsDurations, refunds } = this.#request;
     // With `started: false`, the broker does not count the job against the queue's rate limit.
-    if (!startedAt) return refunds ? `${job},"started":false` : job;
-    if (!reportsDurations) return job;
+    if (!startedAt) return `${job},"started":false`;
     // `waitMs` is the job's time in the queue. Only a first start has one, and `queuedAt` is otherwise 0.
-    const wait = reportsTasks && queuedAt[index] ? `,"waitMs":${Math.max(startedAt - queuedAt[index], 0)}` : '';
+    const wait =
+      this.#request.reportsTasks && queuedAt[index] ? `,"waitMs":${Math.max(startedAt - queuedAt[index], 0)}` : '';
     return `${job},"durationMs":${Math.round(this.times[2 * index + 1]!)}${wait}`;
   }
 
@@ -294,7 +293,7 @@ export class Lease {
    * worker then knows that it started in time, and does not let it expire.
    */
   releaseOf(index: number): Outcome {
-    return this.times[2 * index] && this.#request.reportsInterruptions ? { ...RELEASED, interrupted: true } : RELEASED;
+    return this.times[2 * index] ? { ...RELEASED, interrupted: true } : RELEASED;
   }
 
   /** Records a job's cancellation. A waiting job no longer starts, and the next tick interrupts a running one. */

@@ -8,10 +8,9 @@ import type { Logger } from '../../base/logger.js';
 import type { PoppedMessage } from '../../jobs/attempt.js';
 import type { Interruption, Policy, Subscription } from '../../jobs/job.js';
 import type { Outcome } from '../../jobs/outcome.js';
-import type { Description } from '../../protocol/compat.js';
 import type { TransportSettings } from '../../protocol/http/settings.js';
 import type { StepRequest, StepResponse } from '../../protocol/steps.js';
-import type { GroupReport } from '../../protocol/workers.js';
+import type { Description, GroupReport } from '../../protocol/workers.js';
 import type { HealthOptions } from '../common/options.js';
 
 // Each job of a pop has a *cell*: an integer in shared memory, which the threads change by compare-and-exchange.
@@ -65,12 +64,6 @@ export interface PopRequest {
   readonly hasBatches?: boolean;
   /** Whether an ack names its job's task, and says how long the job has waited in the queue. */
   readonly reportsTasks: boolean;
-  /** Whether an ack says how long its job has run. */
-  readonly reportsDurations: boolean;
-  /** Whether an ack may say that its job has not started, so that the job does not count against a rate limit. */
-  readonly refunds: boolean;
-  /** Whether an ack that releases a job may say that the job had started. */
-  readonly reportsInterruptions: boolean;
   /** Maps each alias of a task to the current name, which acks report. */
   readonly aliases?: ReadonlyMap<string, string>;
   /** The most jobs to pop. */

@@ -6,9 +6,8 @@
 import { hostname } from 'node:os';
 import { describe } from '../../base/errors.js';
 import { now, pause, within } from '../../base/time.js';
-import { supportedActivity, type Description } from '../../protocol/compat.js';
 import { objectWith } from '../../protocol/http/shapes.js';
-import type { GroupReport } from '../../protocol/workers.js';
+import type { Description, GroupReport } from '../../protocol/workers.js';
 import { VERSION } from '../../version.js';
 import type { Context, Lease } from '../keeper/lease.js';
 
@@ -96,7 +95,6 @@ export class Heartbeat {
       const run = { startedAt: new Date(at), timeoutMs: lease.timeoutOf(index) };
       return { queue: lease.queue, taskName: lease.taskOf(index), jobId, partitionId, offset, ...run };
     });
-    const activity = supportedActivity(queues, jobs); // without the fields that an older broker rejects
     const origin = {
       id,
       host: hostname(),
@@ -106,7 +104,7 @@ export class Heartbeat {
     };
     try {
       const { intervalMs } = await transport.request<{ intervalMs: number }>('workers', {
-        body: JSON.stringify({ ...origin, ...this.#description, ...activity, running: running.length, stopped }),
+        body: JSON.stringify({ ...origin, ...this.#description, queues, jobs, running: running.length, stopped }),
         expect: objectWith('intervalMs'),
         // A report is repeated until the next is due. The last one gets a single attempt, so that the worker can exit.
         deadline: now() + (stopped ? 0 : this.#intervalMs),

@@ -7,7 +7,6 @@ import { describe, hasStatus } from '../../base/errors.js';
 import { now, pause } from '../../base/time.js';
 import type { Policy } from '../../jobs/job.js';
 import { failure } from '../../jobs/outcome.js';
-import { isUnknownRoute, tooOldFor } from '../../protocol/compat.js';
 import { objectWith } from '../../protocol/http/shapes.js';
 import { sendHalves, takeBatch } from '../../protocol/request-size.js';
 import type { StepRequest } from '../../protocol/steps.js';
@@ -129,7 +128,7 @@ export class OutputWriter {
     } catch (error) {
       // One invalid or oversized item fails the whole request, so the batch is halved until that item is alone.
       if (hasStatus(error, 400, 413) && batch.length > 1) return sendHalves(batch, (half) => this.#send(half));
-      for (const item of batch) this.#giveUp(item, isUnknownRoute(error) ? tooOldFor('output') : describe(error));
+      for (const item of batch) this.#giveUp(item, describe(error));
     }
   }
 

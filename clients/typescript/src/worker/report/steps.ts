@@ -6,7 +6,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { BrokerError, describe, hasStatus, lacksKey, UnavailableError } from '../../base/errors.js';
 import { now, pause, within } from '../../base/time.js';
-import { isUnknownRoute, tooOldFor } from '../../protocol/compat.js';
 import { objectWith } from '../../protocol/http/shapes.js';
 import { jobPath } from '../../protocol/message.js';
 import { sendHalves, takeBatch } from '../../protocol/request-size.js';
@@ -90,8 +89,7 @@ export class StepRequests {
     const result = response.results?.[0] ?? response;
     // The job has been cancelled, so the read may show a new job with the same id.
     if (result.status === 'cancelled') return { ...read, holderCancelled: true };
-    // An older broker rejects `release`. The read then counts, because such a broker has no `continueWith` either.
-    return result.status === 'saved' || result.status === 'rejected' ? read : result;
+    return result.status === 'saved' ? read : result;
   }
 
   /**
@@ -158,11 +156,10 @@ export class StepRequests {
     try {
       return await transport.request(path, { body, expect: objectWith(field), deadline, urgent: true, signal });
     } catch (error) {
-      const cause = isUnknownRoute(error) ? tooOldFor(`steps: ${describe(error)}`) : describe(error);
       if (error instanceof UnavailableError || signal.aborted) return { status: 'lost' };
       return {
         status: hasStatus(error, 400, 413) ? 'rejected' : 'failed',
-        error: cause,
+        error: describe(error),
         code: error instanceof BrokerError ? error.code : undefined,
         tooLarge: hasStatus(error, 413),
       };

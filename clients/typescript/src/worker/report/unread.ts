@@ -8,7 +8,7 @@ import type { Context } from '../keeper/lease.js';
 /** How long the check may be repeated. A guess. */
 const TIMEOUT_MS = 2000;
 
-/** The part of a job's status that the check needs. An older broker reports only `state`. */
+/** The part of a job's status that the check needs. */
 interface Status {
   readonly state: string;
   readonly unreadMessages?: number;

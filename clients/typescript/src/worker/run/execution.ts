@@ -32,8 +32,8 @@ export function execute(app: Internals, { context }: Started, job: Attempt, hand
  * new resource, because before Node 24, `AsyncLocalStorage.enterWith` writes to the current one.
  */
 export function callIsolated(app: Internals, job: Attempt, handler: Handler, done: Done): void {
-  // Only a tracked job, which has a `jobId`, has a stored log. The broker must have the feature too.
-  const storesLog = app.storesLogs && job.jobId !== undefined && !job.batch && job.features.includes('output');
+  // Only a tracked job, which has a `jobId`, has a stored log.
+  const storesLog = app.storesLogs && job.jobId !== undefined && !job.batch;
   const call = storesLog ? callLogged : callHandler;
   new AsyncResource('queen-broker.job').runInAsyncScope(call, undefined, app, job, handler, done);
 }

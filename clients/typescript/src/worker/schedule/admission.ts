@@ -7,9 +7,8 @@ import { describe } from '../../base/errors.js';
 import { Attempt, type PoppedMessage } from '../../jobs/attempt.js';
 import type { Subscription } from '../../jobs/job.js';
 import { failedTaskOf, type Notice } from '../../jobs/notices.js';
-import { COMPLETED, UNDECRYPTABLE, type Outcome } from '../../jobs/outcome.js';
+import { COMPLETED, type Outcome } from '../../jobs/outcome.js';
 import type { Envelope } from '../../jobs/task-queue.js';
-import { ALL_FEATURES, countsFailures, type Features } from '../../protocol/compat.js';
 import { originOf } from '../../protocol/identity.js';
 import type { QueueSettings } from '../../protocol/queues.js';
 import type { StepLink } from '../../protocol/steps.js';
@@ -28,7 +27,6 @@ type Tasks = ReadonlySet<string | undefined>;
 
 /** What a worker knows beyond the message. */
 interface Circumstances {
-  readonly features?: Features;
   /** Whether the job has run in this delivery, in a batch that has failed. */
   readonly hasStarted?: boolean;
   /** The unknown tasks for which no worker has a failure hook, so that their notices need not wait for one. */
@@ -44,11 +42,10 @@ export function admit(
   message: PoppedMessage,
   settings: QueueSettings,
   link: StepLink,
-  { features = ALL_FEATURES, hasStarted, hookless }: Circumstances = {},
+  { hasStarted, hookless }: Circumstances = {},
 ): Admission {
   const match = findHandler(subscription, message, settings, hookless);
-  const job = createJob(match, settings, features, link);
-  if (message.undecryptable) return { job, outcome: UNDECRYPTABLE };
+  const job = createJob(match, settings, link);
   if (!match.handler) return { job, outcome: match.refusal ?? unknownTask(subscription, message) };
   // A deadline applies only to a job's first start. A job has started before if it has failed or saved steps, if a
   // worker has interrupted and released it, or if it was in a batch's failed call.
@@ -80,12 +77,11 @@ function findHandler(subscription: Subscription, message: PoppedMessage, setting
 }
 
 /** Creates the job that the handler sees, including its retry counts. */
-function createJob(match: ReturnType<typeof findHandler>, settings: QueueSettings, features: Features, link: StepLink) {
+function createJob(match: ReturnType<typeof findHandler>, settings: QueueSettings, link: StepLink) {
   const { subscription, message, task, handler, envelope, hasRetryDelay } = match;
   const retries = handler?.policy.retries;
   const attempt = message.deliveryAttempt;
-  // A pop omits `failures` if it is 0. An older broker does not count them, so every earlier delivery is taken as one.
-  const failures = message.failures ?? (countsFailures(features, settings) ? 0 : attempt - 1);
+  const failures = message.failures ?? 0; // a pop omits it if it is 0
   // The deliveries that count. A batch may have lost leases to another job's crash, so only failures count there.
   const used = handler?.policy.batch ? failures + 1 : attempt;
   // A failure under the handler's own `retries` does not count towards the queue's `maxDeliveries`, where 0 is no
@@ -109,7 +105,6 @@ function createJob(match: ReturnType<typeof findHandler>, settings: QueueSetting
     lastAttempt: failures >= (retries ?? settings.retryLimit) || outOfDeliveries,
     hasSteps: message.hasSteps,
     hasRetries: retries === undefined ? settings.retryLimit > 0 && settings.maxDeliveries !== 1 : retries > 0,
-    features,
     isOrdered: settings.ordering !== 'none',
     isEncrypted: settings.encryptionEnabled,
     hasRetryDelay,

@@ -7,7 +7,6 @@
 import { describe } from '../../base/errors.js';
 import { now } from '../../base/time.js';
 import type { Subscription } from '../../jobs/job.js';
-import { reportsHooks } from '../../protocol/compat.js';
 import { objectWith } from '../../protocol/http/shapes.js';
 import type { Transport } from '../../protocol/http/transport.js';
 import { listWorkers } from '../../protocol/workers.js';
@@ -21,7 +20,6 @@ const MAX_AGE_MS = 4000;
 interface Report {
   readonly id: string;
   readonly state: string;
-  readonly library?: string | null;
   readonly queues: readonly { readonly tasks: readonly string[]; readonly moreTasks: boolean }[];
 }
 
@@ -80,10 +78,8 @@ function hookless(runners: readonly Report[], readers: readonly Report[]): Set<s
   // A reader knows the tasks that it runs, which it lists with their queue, and those for which it has only hooks,
   // which it lists with the queue of notices.
   const ofReaders = [...runners, ...readers].filter(({ id }) => readerIds.has(id)).flatMap(({ queues }) => queues);
-  // A reader may have a hook for any task if its list is cut off, or if its library does not report hooks.
-  const mayKnowAny =
-    ofReaders.some(({ moreTasks }) => moreTasks) || readers.some((each) => !reportsHooks(each.library));
-  if (mayKnowAny) return new Set();
+  // A reader may have a hook for any task if its list is cut off.
+  if (ofReaders.some(({ moreTasks }) => moreTasks)) return new Set();
   const known = new Set(ofReaders.flatMap(({ tasks }) => tasks));
   const all = live.flatMap(({ queues }) => queues).flatMap(({ tasks }) => tasks);
   return new Set(all.filter((task) => !known.has(task)));

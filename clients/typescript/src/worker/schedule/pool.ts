@@ -97,9 +97,9 @@ export class Pool implements Starter {
 
   #admit(delivery: Delivery): Admission {
     const { message, times, index } = delivery;
-    const { settings, features } = this.queue;
+    const { settings } = this.queue;
     // `times` has two numbers for each job. The first is its start time, which is set if it was in a failed call.
-    const known = { features, hasStarted: times[2 * index]! > 0, hookless: this.hookless.names };
+    const known = { hasStarted: times[2 * index]! > 0, hookless: this.hookless.names };
     return admit(this.subscription, message, settings, this.#shared.keeper.linkOf(delivery), known);
   }
 

@@ -107,8 +107,8 @@ class Branches:
         kept = [name for name, each in self.reached.items()
                 if each.is_saved and each.entry["kind"] in FAILURES and name not in forgets]
         if kept and not self._keeps:
-            self.advice = (f" (the failure of step {kept[0]} is saved; with save_failures=False, "
-                           "a retry runs every failed step again)")
+            self.advice = (f" (the failure of step {kept[0]} is saved; to run the step again, "
+                           "raise an error that wraps its error)")
         # The job's status shows the name that is reported last.
         last: list[str | None] = [*(each.name for each in failed), *invoked] or [self.ended_at]
         # Suppose that an owned child fails to charge a card, and the fallback step "wallet" fails

@@ -106,11 +106,9 @@ async def create(
         raise StepError("a child must be the result of a task's method call")
     # The requests have two forms. With a list id, no child starts until the last request has
     # arrived. Without one, each request starts its children at once, and the response says how far
-    # an earlier attempt got. An old broker, which stores no joins, has only the second form. A
-    # list that an earlier attempt began in that form must keep it, as some children have started.
-    has_begun_without_id = name in journal.older_lists
-    as_list = journal.dialect.stores("join") and not has_begun_without_id
-    list_id = str(uuid.uuid4()) if as_list else None
+    # an earlier attempt got. Only a list that is stored in the second form gets it, and must keep
+    # it, as some children have started.
+    list_id = None if name in journal.older_lists else str(uuid.uuid4())
 
     async def send(first: int, items: list[str]) -> int:
         """Sends the children from index `first`, in halves if the request is too large. Returns the

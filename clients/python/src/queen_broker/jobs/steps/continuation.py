@@ -9,7 +9,6 @@ from typing import NoReturn
 
 from ...base.arguments import to_stored
 from ...errors import StepError, describe
-from ...protocol.compat import too_old_for
 from ...protocol.message import CONTINUE
 from ..handler_options import HandlerOptions
 from .job_protocol import StepJob
@@ -37,8 +36,6 @@ async def continue_with(
         raise StepError("only a workflow can continue; declare its task with app.workflow")
     if replay.enclosing() or replay.races():
         await fail("a workflow cannot continue inside a step or a race")
-    if "entities" not in job._settings.features:  # this feature of the broker has continuations too
-        await fail(too_old_for("continue_with"))
     try:
         handler.check_args(args)
         payload = json.loads(to_stored({**job.payload, "args": args}, _MAX_PAYLOAD))

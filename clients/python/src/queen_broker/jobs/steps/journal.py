@@ -8,7 +8,7 @@ docs/reference/http/steps.md.
 In the library, an entry's `seq` has three states:
 
 - A number: the entry is saved, at that place in the order.
-- None: it is saved or being saved, but its number is unknown. An old broker reports none, and
+- None: it is saved or being saved, but its number is unknown. Some stored entries have none, and
   `save_failures` does not keep it.
 - No such key: it is not saved, like a failure that has just happened. `Operation.is_saved` tests
   for the key.
@@ -28,8 +28,8 @@ from ...base.arguments import to_json
 from ...base.background import Mailbox
 from ...base.greenlets import running_loop
 from ...errors import QueenError, StepError, Unwind
-from ...protocol.compat import StepDialect
 from ...protocol.identity import Resets
+from ...protocol.message import STEPS_LISTING
 from ..interruption import Interruption
 from .job_protocol import StepJob
 from .race_names import labels_in
@@ -50,8 +50,6 @@ class Journal:
     """One attempt's view of the job's stored steps."""
 
     def __init__(self, job: StepJob, attempt: Attempt) -> None:
-        self.dialect = StepDialect(job._settings.features)
-        """Says which records and requests this version of the broker supports."""
         self.unreached: dict[str, Any] = {}
         """The entries that the handler has not reached, by name."""
         self.pending: dict[str, Any] = {}
@@ -77,7 +75,7 @@ class Journal:
         self.older_lists: set[str] = set()
         """The names of the fan-outs that have children in the broker, but no record.
 
-        An earlier attempt began them with requests that have no list id, as an old broker needs.
+        An earlier attempt began them with requests that have no list id.
         Each such request starts its children at once, whereas with an id none starts before the
         list is complete. Some have thus started, so `children.create` must go on without an id.
         """
@@ -106,31 +104,23 @@ class Journal:
     def may_suspend(self) -> bool:
         """Whether the job can suspend for the back-off of a step, instead of keeping its worker.
 
-        The broker must store the step's failed tries, as a record of the kind "attempt". A job of
-        an ordered queue can never suspend.
+        A job of an ordered queue can never suspend.
         """
-        return self.dialect.stores("attempt") and not self._job._settings.ordered
+        return not self._job._settings.ordered
 
     async def load(self) -> None:
         """Reads the job's records from the broker. The worker calls this before the handler."""
-        listing = await self.request("read", self.dialect.listing_path)
+        listing = await self.request("read", STEPS_LISTING)
         self._job._resets = Resets.of(listing)
         if listing.get("holderCancelled"):  # the listing may be that of a newer job with this id
             self._interrupt("cancelled")
-        self.dialect.learn(listing)
-        self.has_mail = bool(listing.get("messages"))
+        self.has_mail = bool(listing["messages"])
         if "outputBytes" in listing:
             self._job._with_output().resume(listing)
-        # Every saved entry has the key `seq`, even if an old broker lists no number.
-        self.unreached = {each["name"]: {"seq": None, **each} for each in listing["steps"]}
-        for each in () if self._handler.saves_failures else listing["steps"]:
-            if each["kind"] in FAILURES:  # saved before the task had `save_failures=False`
-                await self.report_failure(each["name"], forget=True)
-                del self.unreached[each["name"]]
-        self.pending = {each["name"]: each for each in listing.get("pending", ())}
-        if self.dialect.releases_waits:
-            self.takes.load(listing["steps"], self.pending.values())
-        self.signals = {*(each["name"] for each in listing.get("signals", ())),
+        self.unreached = {each["name"]: each for each in listing["steps"]}
+        self.pending = {each["name"]: each for each in listing["pending"]}
+        self.takes.load(listing["steps"], self.pending.values())
+        self.signals = {*(each["name"] for each in listing["signals"]),
                         *(each.get("signal") for each in listing["steps"])}
         self.names = {*self.unreached, *self.pending}
         self.older_lists = {each["name"] for each in listing["children"]} - self.names
@@ -185,7 +175,7 @@ class Journal:
         self.takes.deliver(entry.get("name"))
         if entry["kind"] not in FAILURES:
             self._seen = max(self._seen, entry.get("seq") or 0)
-        elif "seq" not in entry and self.dialect.stores("failure") and self._handler.saves_failures:
+        elif "seq" not in entry:
             entry["value"]["after"] = self._seen  # see `position`
             self.unsaved.append(entry)
 
@@ -203,7 +193,7 @@ class Journal:
 
         Any thread may call this. The request is under way when it returns, so it precedes the ack.
         """
-        if step.sort != "step" or not self.dialect.stores("interrupted"):
+        if step.sort != "step":
             return
         with self._cutting_off:
             if step.name not in self._cut_off:
@@ -215,10 +205,14 @@ class Journal:
         self, value: str, name: str, kind: str, parent: str | None = None, **numbers: int
     ) -> Future[Any]:
         """Starts to save a record whose `value` is JSON. Follow it with `saved` or `response`."""
+        # The JSON is built from strings, because the encoder would cost a tenth of a step.
+        fields = f',"kind":"{kind}"' + (f',"parent":{to_json(parent)}' if parent else "")
+        for key, number in numbers.items():
+            fields += f',"{key}":{number}'
         # A workflow's save renews the job's retries. The record of a step's failed try must not, or
         # the retries would never end.
-        renews = self._handler.rules.resumes and kind != "attempt"
-        fields = self.dialect.save_fields(kind, parent, numbers, renews)
+        if self._handler.rules.resumes and kind != "attempt":
+            fields += ',"renew":true'
         return self.send("write", f'{{"op":"save","value":{value},"name":{to_json(name)}{fields}}}')
 
     async def saved(self, request: Future[Any], kind: str, value: str) -> Any:
@@ -231,7 +225,7 @@ class Journal:
         if self._handler.rules.resumes:  # the save has renewed the job's retries
             self._job._count(self._handler, failures=0, deliveries=1)
         # The response has a `value` only if an earlier write has won. Otherwise, ours is stored.
-        return {"seq": None, **response} if "value" in response else {
+        return response if "value" in response else {
             "kind": kind, "seq": response.get("seq"), "value": json.loads(value)}
 
     async def save_failures(self, following: dict[str, str]) -> None:
@@ -264,8 +258,7 @@ class Journal:
 
     async def report_failure(self, name: str, forget: bool) -> None:
         """Names the step at which the job has failed. `forget` also deletes its saved failure."""
-        if self.dialect.stores("failure"):
-            await self.request("write", to_json({"op": "fail", "name": name, "forget": forget}))
+        await self.request("write", to_json({"op": "fail", "name": name, "forget": forget}))
 
     async def release(self, wait: str) -> None:
         """Deletes a finished wait, so that another can take its signal or message."""
@@ -286,8 +279,7 @@ class Journal:
             raise StepError(f"the job cannot wait for {waits[0]['name']}: {error}") from None
         if response["status"] == "cancelled":
             return {}, {}
-        if self.dialect.releases_waits:
-            self.takes.add(response["steps"])
+        self.takes.add(response["steps"])
         self._highest = max([self._highest, *(each["seq"] or 0 for each in response["steps"])])
         return ({each["name"]: each for each in response["steps"]},
                 {each["name"]: each["remainingMs"] for each in response["pending"]})

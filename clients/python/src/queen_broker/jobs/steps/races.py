@@ -97,19 +97,13 @@ class Races:
                 # The first branch has lost after all, so another wait may take its signal.
                 for wait in late["waits"]:
                     await journal.release(wait)
-            elif not late and (late := race.find_late(stopped, journal.dialect.releases_waits)):
+            elif not late and (late := race.find_late(stopped)):
                 await self._save(record, late)
                 await self._replay.run_again(record)  # never returns; the replay has the turns
         # If the winner has raised, `result` raises before the winner is saved. That save is a step,
         # so it would also save the failure behind the error, and a retry would then get that
         # failure instead of running its step again.
-        #
-        # The call is skipped if the first branch has won a late race, and the handler can go on.
-        # That winner is saved even after an error, because during an upgrade the next attempt may
-        # run on version 0.5.0 of the library. That version keeps a saved winner, but ignores
-        # `record`, and would continue the late branch.
-        if not (first_has_won and race.goes_on):
-            race.result()
+        race.result()
         await self._save(name, race.winner)
         return race.result()
 
@@ -161,15 +155,14 @@ class Race:
     def losers(self) -> list[Branch]:
         return [each for each in self.branches.values() if each.is_withdrawn]
 
-    def find_late(self, stopped: list[str], may_release: bool) -> Late | None:
+    def find_late(self, stopped: list[str]) -> Late | None:
         """Returns the record to save if any losing branch is late, and otherwise None.
 
         Call it when the losers' children have stopped.
 
         stopped: The names of the invokes whose children the race has stopped.
-        may_release: Whether the broker can release a taken signal, which a late race needs.
         """
-        if (first := self.winner) is None or not may_release:
+        if (first := self.winner) is None:
             return None
         completed = [name for name, each in self.branches.items() if each.has_completed_child]
         takers = [name for name, each in self.branches.items()

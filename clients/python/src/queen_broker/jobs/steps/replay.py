@@ -46,6 +46,7 @@ from .states import (
     State,
 )
 from .stopping import StopPolicy
+from .waits import to_suspension
 
 # These three values are guesses.
 _MAX_REST = 1  # the longest back-off, in seconds, for which a job keeps its worker
@@ -247,7 +248,7 @@ class Replay:
 
     async def run_again(self, step: str) -> NoReturn:
         """Ends the attempt with a wait for a saved step, so the broker releases the job at once."""
-        write = self._journal.dialect.suspension([{"name": step}], pause=None, priority=0)
+        write = to_suspension([{"name": step}], pause=None, priority=0)
         await self.halt_at(step, Halt("suspended", suspension=(step, write)))
 
     async def halt_at(self, name: str, halt: Halt) -> NoReturn:
@@ -470,7 +471,7 @@ class Replay:
                     if not self.stops.is_held_back(each) and is_due_to_start(each, now)]
         if any(each.branch for each in starting):
             # In a race, new work lets a stored signal of another branch go first; see `rivals`.
-            rivals = self._journal.dialect.pollable([each for each in live if each.sort in WAITS])
+            rivals = [each for each in live if each.sort in WAITS]
             rivals += [each for each in starting if each.sort == "step"]
             if self._is_busy():
                 rivals += [each for each in list(self.operations) if each.state not in PAUSED]
@@ -493,7 +494,6 @@ class Replay:
         waits = sorted((each for each in live if each.state == "waiting"), key=lambda it: it.number)
         if self.guesser:
             waits = self.guesser.eligible(waits, list(self.operations), self._turn)
-        polled: list[Operation] = journal.dialect.pollable(waits)  # none with an old broker
         rest = min((each.due - now for each in live if each.state == "resting"
                     and not self.stops.is_held_back(each)), default=math.inf)
         # The job normally stays on its worker while a step runs. It does not for the blocking wait
@@ -506,16 +506,16 @@ class Replay:
         # A postponed job sends no suspension, so only a poll fixes the deadlines of its waits.
         postpones = any(each.state == "postponed" for each in live)
         if yielding := [each for each in live
-                        if not self.stops.is_held_back(each) and yields_to(each, polled)]:
+                        if not self.stops.is_held_back(each) and yields_to(each, waits)]:
             # Poll until no wait finishes, because a receive takes no message in a poll in which
             # another wait has finished before it.
             has_finished = await self._poll(waits)
             for operation in yielding:
                 operation.has_checked_rivals = not has_finished
-        elif any(not each.due or ((stays or postpones) and each.due <= now) for each in polled):
+        elif any(not each.due or ((stays or postpones) and each.due <= now) for each in waits):
             await self._poll(waits)
         elif stays and not self._job.interruption:
-            return min([rest, *(each.due - now for each in polled)])
+            return min([rest, *(each.due - now for each in waits)])
         elif live and journal.unsaved and not attempt.ended:
             await journal.save_failures(live[0].names)
         else:
@@ -571,7 +571,7 @@ class Replay:
         if errors and (len(errors) == len(live) or not self._journal.may_suspend):
             return Halt("postponed", errors[0])
         delay = max(timed[0].due - monotonic(), 0) if timed else None
-        write = self._journal.dialect.suspension(
+        write = to_suspension(
             [each.wait for each in waits], delay, self._attempt.handler.resume_priority)
         return Halt("suspended", suspension=((waits or live)[0].name, write))
 

@@ -27,6 +27,8 @@ from .states import Attempt, Halt, Operation
 log = logging.getLogger(f"{__package__}.steps")
 """The logger of `steps.steps`, which applications may have configured by that name."""
 
+_MAX_VALUE = 2**20  # bytes of a step's value; the broker's limit
+
 
 class StepOptions(NamedTuple):
     """The validated options of `Job.step`. The timeout is in seconds, for each call."""
@@ -180,7 +182,7 @@ class StepRunner:
         """Saves a value and sets the operation's entry. Halts the attempt if that fails."""
         journal, name, parent = self._journal, operation.name, operation.parent
         try:
-            text = to_stored(value, journal.dialect.max_value)
+            text = to_stored(value, _MAX_VALUE)
         except Exception as error:
             await self._save_unstorable(operation, describe(error), started_at)
         request = journal.send_save(text, name, "step", parent.name if parent else None,
@@ -204,13 +206,11 @@ class StepRunner:
         It first records that the step has run, so that a retry does not repeat its effect.
         """
         cause = cause[:500].encode(errors="replace").decode()  # within the broker's 4 KiB
-        is_recorded = self._journal.dialect.stores("unstorable")  # false with an old broker
-        error = unstorable_error(step.name, cause, is_recorded)
+        error = unstorable_error(step.name, cause)
         self._attempt.halt(Halt("failed", error))
-        if is_recorded:
-            with suppress(QueenError):
-                await self._journal.response(self._journal.send_save(
-                    to_json({"message": cause}), **_fields(step, "unstorable", started_at)))
+        with suppress(QueenError):
+            await self._journal.response(self._journal.send_save(
+                to_json({"message": cause}), **_fields(step, "unstorable", started_at)))
         await self.halt(step, error)
 
     async def _save_attempt(
@@ -219,14 +219,13 @@ class StepRunner:
     ) -> int:
         """Records a failed try of a step, and returns the milliseconds until its next try."""
         rest = retry_delay(backoff, attempts - 1)
-        if self._journal.dialect.stores("attempt"):
-            request = self._journal.send_save(
-                to_json(to_failure(error)), **_fields(step, "attempt", started_at),
-                attempts=attempts, timeoutMs=rest)
-            try:
-                rest = (await self._journal.response(request)).get("remainingMs", rest)
-            except QueenError as failure:
-                await self.halt(step, failure)
+        request = self._journal.send_save(
+            to_json(to_failure(error)), **_fields(step, "attempt", started_at),
+            attempts=attempts, timeoutMs=rest)
+        try:
+            rest = (await self._journal.response(request)).get("remainingMs", rest)
+        except QueenError as failure:
+            await self.halt(step, failure)
         return rest
 
     def fail(self, operation: Operation, error: BaseException, started_at: float) -> None:
@@ -256,12 +255,10 @@ class StepRunner:
         raise error
 
 
-def unstorable_error(name: str, cause: str, is_recorded: bool = True) -> StepError:
-    """Returns the error for a value that cannot be stored. `is_recorded` says that the broker knows
-    that the step has run.
-    """
-    advice = "; the step has run, and runs again only if the job is retried with `forget`"
-    return StepError(f"the value of step {name} cannot be stored: {cause}{advice * is_recorded}")
+def unstorable_error(name: str, cause: str) -> StepError:
+    """Returns the error for a value that cannot be stored."""
+    return StepError(f"the value of step {name} cannot be stored: {cause}; the step has run, and "
+                     "runs again only if the job is retried with `forget`")
 
 
 def _fields(operation: Operation, kind: str, started_at: float) -> dict[str, Any]:

@@ -39,19 +39,16 @@ from .owned import OwnedChildren
 from .race_names import to_parent
 from .races import Races, Winner
 from .replay import Replay
-from .runner import StepOptions as StepOptions, StepRunner, log, unstorable_error  # noqa: F401
+from .runner import StepOptions, StepRunner, unstorable_error
 from .states import Attempt, Halt, Operation, Sort
 from .takes import TAKEN
-from .waits import to_wait
+from .waits import to_timeout, to_wait
 
 _MARGIN = 2  # seconds by which a replay may be late in cancelling an abandoned step; a guess
 _KINDS = {"step": ("step", "unstorable"), "wait": ("signal", "timeout"),
           "receive": ("message", "timeout"), "fan-out": ("children", "timeout")}
 """For each sort of operation, the kinds of entry that it can have, apart from failures."""
 _NO_CHILDREN = dict.fromkeys(children.COUNTS, 0)
-# The error for invalid arguments of a wait. Handlers catch it as either class. It is named
-# StepError because the name becomes the job's error type, which hooks and metrics show.
-_InvalidWait = type("StepError", (StepError, ValueError), {})
 
 
 class JoinTimeout(NamedTuple):
@@ -62,6 +59,12 @@ class JoinTimeout(NamedTuple):
     """Whether the timeout cancels the unfinished children."""
     owns: bool = False
     """Whether the job owns the one child, which then never runs after the job has gone on."""
+
+    def to_fields(self) -> dict[str, Any]:
+        """Returns them for the request that creates the children. Raises ValueError."""
+        flags = {"cancelOnTimeout": self.cancels, "owned": self.owns}
+        length = {} if self.length is None else to_timeout(self.length)
+        return length | {name: True for name, is_set in flags.items() if is_set}
 
 
 class Steps:
@@ -184,7 +187,7 @@ class Steps:
         """Runs a call as a fan-out of one child, and returns its result or raises its error."""
         if isinstance(call, Call):  # anything else is rejected when the child is created
             call = replace(call, is_invoked=True)
-        if timeout.cancels and self.journal.dialect.owns_children(self._attempt.handler.warn):
+        if timeout.cancels:
             timeout = timeout._replace(owns=True)
         outcomes, _ = await (await self.children(name, [call], timeout))._page(after=-1)
         if len(outcomes) != 1:
@@ -332,8 +335,6 @@ class Steps:
     def _reach(self, name: str, sort: Sort) -> Operation:
         """Validates a call of the handler, and returns its new operation with any saved entry."""
         journal, branches = self.journal, self.branches
-        if self._rules.resumes:  # a workflow raises if the broker is too old for it
-            journal.dialect.require_workflows()
         if self._job.interruption:
             self._attempt.enter("closed")
             raise Unwind(f"{self._job} must stop: {self._job.interruption}")
@@ -367,12 +368,10 @@ class Steps:
         """Raises StepError if a name was saved for another sort of operation, as after a deploy."""
         if entry["kind"] in ("failure", "abandoned", *_KINDS[sort]):
             return
-        # An empty fan-out is saved as a plain step by older libraries, and with older brokers.
+        # A stored history may have an empty fan-out as a plain step.
         if sort == "fan-out" and entry["value"] == _NO_CHILDREN:
             return
-        # An old broker does not tell steps from signals, so `kind_of` gives None for its entries.
-        if sort == "fan-out" or self.journal.dialect.kind_of(entry):
-            raise StepError(f"{name} is a {sort} now, but is saved as a {entry['kind']}")
+        raise StepError(f"{name} is a {sort} now, but is saved as a {entry['kind']}")
 
     async def _start_wait(self, operation: Operation) -> None:
         """Returns when a wait or fan-out may begin. Inside a workflow's step, it halts the attempt.
@@ -390,12 +389,11 @@ class Steps:
     async def _create(self, operation: Operation, calls: Any, timeout: JoinTimeout) -> None:
         """Creates the children of a fan-out.
 
-        If listing or storing them fails, the operation gets the entry of a failure. With a broker
-        that has no joins, an empty list is saved as the result at once.
+        If listing or storing them fails, the operation gets the entry of a failure.
         """
         journal = self.journal
         with self._checking(operation):
-            head = {"name": operation.name} | journal.dialect.join_timeout(*timeout)
+            head = {"name": operation.name} | timeout.to_fields()
         # The join stores its races, so that the child is found if a deploy removes this `invoke`.
         if timeout.owns and operation.branch:
             head["parent"] = to_parent(self.replay.races())
@@ -420,10 +418,8 @@ class Steps:
             if type(error) is QueenError:
                 await self._runner.halt(operation, error)
             self._runner.fail(operation, error, started_at)
-        elif not count and journal.dialect.stores("join"):
-            journal.pending[operation.name] = operation.names  # its join can finish at once
         elif not count:
-            await self._runner.save(operation, _NO_CHILDREN, started_at)
+            journal.pending[operation.name] = operation.names  # its join can finish at once
 
     @contextmanager
     def _checking(self, operation: Operation) -> Iterator[None]:
@@ -433,7 +429,7 @@ class Steps:
         except ValueError as error:
             if self._rules.catches_halts:  # a task may catch this and use the name again
                 del self.branches.reached[operation.name]
-            raise _InvalidWait(str(error)) from None
+            raise StepError(str(error)) from None
 
     async def _wait(
         self, operation: Operation, sources: list[str], until: Any, fields: dict[str, bool]

@@ -3,10 +3,11 @@
 `Steps` keeps the result in `Operation.wait`. It becomes one of the `waits` in the requests that
 poll for it or suspend the job; see docs/reference/http/steps.md.
 """
+import math
 from datetime import datetime
 from typing import Any
 
-from ...base.durations import Duration, Time, is_time, to_time
+from ...base.durations import LONGEST_WAIT, Duration, Time, is_time, milliseconds, to_time
 from ...errors import StepError
 from ...protocol.message import check_name
 from .journal import Journal
@@ -29,13 +30,27 @@ def to_wait(
     for each in sources:
         check_name(f"the name of a {noun}", each)
     wait: dict[str, Any] = {**operation.names, f"{noun}s": sources}
-    journal.dialect.check_wait(wait)  # raises if the broker is too old for this sort of wait
     if isinstance(until, str) and is_time(until):  # a string can also be a duration, such as "1d"
         until = to_time("the time of a sleep", until)
     if isinstance(until, datetime):
         if until.utcoffset() is None:
             raise ValueError("the time of a sleep needs a time zone")
-        return wait | journal.dialect.deadline(until)
+        return wait | {"until": until.isoformat(timespec="milliseconds")}
     if name in journal.pending:  # an earlier attempt has fixed the wait's deadline
         return wait
-    return wait | journal.dialect.timeout(until)
+    return wait | to_timeout(until)
+
+
+def to_timeout(length: Duration) -> dict[str, Any]:
+    """Returns the field that limits a wait. Raises ValueError."""
+    return {"timeoutMs": milliseconds("a wait", length, LONGEST_WAIT)}
+
+
+def to_suspension(waits: list[Any], pause: float | None, priority: int) -> dict[str, Any]:
+    """Returns the write that suspends a job, for at most `pause` seconds.
+
+    priority: The least priority with which the job continues.
+    """
+    timeout = {} if pause is None else {"timeoutMs": math.ceil(pause * 1000)}
+    raised = {"priority": priority} if priority else {}
+    return {"op": "await", "waits": waits, "suspend": True, **timeout, **raised}

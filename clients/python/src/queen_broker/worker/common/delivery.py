@@ -9,7 +9,6 @@ from typing import Any
 
 from ...base.iso import parse_time
 from ...jobs.job import Handler, Job
-from ...protocol.compat import unstarted_fields
 from ...protocol.identity import first_ids
 from ...protocol.queues import QueueSettings
 from .lease import Lease
@@ -31,24 +30,21 @@ class Delivery(Job):
         # same when an operator retries a dead job, which creates a new message.
         chosen_id, origin = first_ids(message)
         # The arguments go by position, which is faster. None and False are `task` and
-        # `last_attempt`, which `assign` sets later. A broker omits `failures` if it is 0. If the
-        # broker is too old to count them, every earlier delivery is taken for a failure.
+        # `last_attempt`, which `assign` sets later. A broker omits `failures` if it is 0.
         super().__init__(
             chosen_id, queue, message["partition"], message["data"],
             message.get("headers", {}), attempt, message.get("jobId"), None,
-            message.get("failures", 0 if settings.counts_failures else attempt - 1),
-            False, message.get("hasSteps", False), settings, message["createdAt"],
-            message["transactionId"], origin,
+            message.get("failures", 0), False, message.get("hasSteps", False), settings,
+            message["createdAt"], message["transactionId"], origin,
         )
         self.partition_id: str = message["partitionId"]
         self.offset: int = message["offset"]
         self.last_delivery: bool = message.get("lastDelivery", False)
         """Whether the job is suspected of a crash, and dies if its lease is lost once more."""
-        self.undecryptable: bool = message.get("undecryptable", False)
         """Whether the broker lacks the key for the message's payload."""
         self.first_delivered_at: str | None = message.get("firstDeliveredAt")
         self.lease = lease
-        self.run_fields = unstarted_fields(settings.features)
+        self.run_fields = ',"started":false'
         """The ack's JSON fields that say whether and how long the job ran, each after a comma.
         Until `measure`, they say that it has not started, so that the broker refunds its rate.
         """

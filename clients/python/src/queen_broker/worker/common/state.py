@@ -13,6 +13,7 @@ from typing import Any
 
 from ...errors import QueenError, describe
 from ...protocol.transport import Transport
+from ...protocol.version_check import BrokerVersionError
 from .logs import worker_logger
 from .options import WorkerOptions
 
@@ -29,7 +30,10 @@ _numbers = itertools.count(1)
 class WorkerState:
     """The state of one running worker. Create it in the control loop."""
 
-    def __init__(self, transport: Transport, options: WorkerOptions, started_at: float) -> None:
+    def __init__(
+        self, transport: Transport, options: WorkerOptions, started_at: float, is_main: bool
+    ) -> None:
+        """`is_main` says whether the worker is the main activity of its process."""
         suffix = f":{number}" if (number := next(_numbers)) > 1 else ""
         self.id = f"{socket.gethostname()}:{os.getpid()}{suffix}"
         """The worker's name in pops and heartbeats. Further workers of a process add a number."""
@@ -43,6 +47,7 @@ class WorkerState:
         """Whether the shutdown has begun. Jobs may still be running."""
         self.failure: BaseException | None = None
         """The first error that has stopped the worker, if any."""
+        self._is_main = is_main
         self._waiters: dict[asyncio.Future[None], Callable[[], object]] = {}
         self._notifying = False
         self._tasks: set[asyncio.Task[None]] = set()
@@ -55,8 +60,11 @@ class WorkerState:
         """Stops the worker, which then raises the error."""
         if self.failure is None:
             self.failure = error
-            log.error("the worker has failed: %s", describe(error),
-                      exc_info=None if isinstance(error, QueenError) else error)
+            # The error is also logged, because running jobs delay it, and an embedded worker raises
+            # it only at the application's end. No job runs before the check of the version.
+            if not (self._is_main and isinstance(error, BrokerVersionError)):
+                log.error("the worker has failed: %s", describe(error),
+                          exc_info=None if isinstance(error, QueenError) else error)
         self.stop()
 
     async def until(self, condition: Callable[[], object]) -> None:

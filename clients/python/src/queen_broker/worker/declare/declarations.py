@@ -16,9 +16,8 @@ from urllib.parse import quote
 from uuid import uuid4
 
 from ...base.arguments import to_json
-from ...errors import QueenError, describe
+from ...errors import BrokerError, QueenError, describe
 from ...jobs.registry import Registry
-from ...protocol import compat
 from ...protocol.queues import Declaration, load_settings, log_warnings
 from ...protocol.transport import Transport
 from ..common.logs import worker_logger
@@ -55,7 +54,7 @@ class Declarations:
         and a process id.
         """
         self._timers = Timers(transport, registry, consumed, self._retention_ms, self._worker)
-        self._features: compat.Features = frozenset()
+        self._has_started = False
         self._problems: dict[str, str | None] = {}
         """The last problem with each queue's declaration, so that it is logged only once."""
         self._warnings: dict[str, list[str]] = {}
@@ -63,7 +62,8 @@ class Declarations:
 
     async def start_queues(self) -> None:
         """Declares each queue for the first time, and waits for a broker if need be."""
-        self._features = await compat.features(self._transport)
+        await self._transport.check_version()
+        self._has_started = True
         for declared in self._queues:
             if not await self._declare(declared, is_first=True):
                 # The broker has recorded no version, so configure the queue directly. This raises
@@ -71,7 +71,7 @@ class Declarations:
                 await load_settings(self._transport, declared, declare=True, apply=True)
 
     async def start_schedules(self) -> None:
-        await self._timers.start(self._features)
+        await self._timers.start()
 
     async def keep(self) -> None:
         """Repeats the declarations until it is cancelled, and removes what the code no longer has.
@@ -86,16 +86,11 @@ class Declarations:
         while True:
             await asyncio.sleep(interval)
             try:
-                # An older broker is asked for its features each time, because it may be upgraded. A
-                # deadline of now, here and below, means that each broker is tried only once.
-                self._features = await compat.after_upgrade(self._transport, self._features,
-                                                            monotonic())
                 await asyncio.gather(*map(self._repeat, self._queues))
                 if (now := monotonic()) - latest > 2 * interval:  # a whole round has been missed
                     since = now
                 # `stale` has the queues whose options no worker of the App declares any more.
-                stale = await self._timers.repeat(
-                    self._features, removes=now - since >= self._retention)
+                stale = await self._timers.repeat(removes=now - since >= self._retention)
                 latest = now
                 await asyncio.gather(*map(self._withdraw, stale))
             except QueenError as error:
@@ -107,7 +102,7 @@ class Declarations:
 
         If that fails, they end after the retention period.
         """
-        if not compat.knows_live_workers(self._features):  # an older broker has no such request
+        if not self._has_started:  # nothing has been declared
             return
         bodies = [to_json(dict(self._identity(each.queue), stopped=True)) for each in self._queues]
         requests = asyncio.gather(self._timers.stop(), *(
@@ -132,8 +127,8 @@ class Declarations:
     async def _declare(self, declared: Declaration, is_first: bool) -> bool:
         """Declares one queue, and logs the changes and problems that the broker reports.
 
-        Returns False if the broker has no versions, or if the worker's role is too low for its
-        first declaration.
+        Returns False if the worker may not declare, or if its role is too low for its first
+        declaration.
         """
         # `options` come from `App.queue`. `defaults` are the library's for a queue of tasks, and
         # `implied` has what follows from the other values, such as individual acks.
@@ -142,9 +137,16 @@ class Declarations:
             **self._identity(queue), "retentionMs": self._retention_ms,
             "defaults": {**declared.defaults, **declared.implied, **keyed},
             "options": None if declared.options is None else {**declared.options, **keyed}}
-        response = await compat.declare_version(self._transport, self._features, fields,
-                                                deadline=math.inf if is_first else monotonic())
-        if not response or (is_first and response["status"] == "forbidden"):
+        try:
+            # A deadline of now means that each broker is tried only once.
+            response = await self._transport.request(
+                "declarations", to_json(fields), expect="status",
+                deadline=math.inf if is_first else monotonic())
+        except BrokerError as error:
+            if error.status != 403:
+                raise
+            return False
+        if is_first and response["status"] == "forbidden":
             return False
         if response["applied"]:
             log.info("queue %s has new values for %s", queue, ", ".join(response["applied"]))

@@ -14,7 +14,6 @@ from typing import Any
 from ...base.arguments import to_json
 from ...errors import BrokerError
 from ...jobs.registry import Registry, Schedule
-from ...protocol import compat
 from ...protocol.queues import load_settings
 from ...protocol.transport import Transport
 from ..common.logs import worker_logger
@@ -43,15 +42,13 @@ class Timers:
         self._worker = worker
         self._schedules = {(queue, KEY_PREFIX + name): schedule
                            for (queue, name), schedule in registry.schedules.items()}
-        self._features: compat.Features = frozenset()
         self._waiting: set[_Key] = set()
         """The timers that this worker must not set, because a live worker has a newer version."""
         self._can_declare = True
-        """Whether the broker has the route for declarations. Without it, timers are only set."""
+        """Whether the worker's token may declare timers. If it may not, they are only set."""
 
-    async def start(self, features: compat.Features) -> None:
+    async def start(self) -> None:
         """Declares and sets the timers, and warns of likely mistakes."""
-        self._features = features
         for key, schedule in list(self._schedules.items()):
             if schedule.cron and not schedule.timezone and (zone := self._registry.local_zone):
                 log.warning("schedule %s runs in UTC, not in %s; give it a timezone",
@@ -63,7 +60,7 @@ class Timers:
         try:
             response = await self._declare(deadline=math.inf, message_ids={}, queues=queues)
         except BrokerError as error:
-            response, self._can_declare = {}, not compat.lacks_route(error)
+            response, self._can_declare = {}, error.status != 403
             if self._registry.name:  # an App without a name never removes old schedules anyway
                 log.warning("cannot declare the schedules, so old ones stay: %s", error)
         for queue, name in map(_key, response.get("unowned", ())):
@@ -73,13 +70,13 @@ class Timers:
         # The unchanged timers are set too, so that they take their queue's current encryption.
         await self._set_all(key for key in self._schedules if key not in self._waiting)
 
-    async def repeat(self, features: compat.Features, removes: bool) -> list[str]:
+    async def repeat(self, removes: bool) -> list[str]:
         """Declares the timers again, and sets those that are missing.
 
         With `removes`, the broker cancels the App's timers that no worker declares any more. This
         then returns the queues whose options no worker of the App declares.
         """
-        self._features, owner = features, self._registry.name
+        owner = self._registry.name
         if not self._repeats():
             return []
         fields = {"removeAfterMs": self._retention_ms} if removes and owner else {}
@@ -93,13 +90,12 @@ class Timers:
 
     async def stop(self) -> None:
         """Ends this worker's declaration, so that older versions can apply at once."""
-        if self._repeats() and compat.knows_live_workers(self._features):
+        if self._repeats():
             await self._declare(deadline=monotonic(), message_ids={}, stopped=True)
 
     def _repeats(self) -> bool:
         """Whether the broker has a use for further declarations of this App's timers."""
-        return self._can_declare and compat.repeats_timers(self._features, self._registry.name,
-                                                           has_timers=bool(self._schedules))
+        return self._can_declare and bool(self._registry.name or self._schedules)
 
     async def _is_allowed(self, schedule: Schedule) -> bool:
         """Whether the worker's token may use the schedule's queue. Warns if it may not."""
@@ -123,14 +119,14 @@ class Timers:
         """
         timers = [{"queue": key[0], "timerKey": key[1], "version": _version(schedule),
                    "messageId": message_ids.get(key)} for key, schedule in self._schedules.items()]
-        body = compat.timer_declaration(self._features, self._registry.name, timers,
-                                        self._retention_ms, self._worker)
+        body: dict[str, object] = {"owner": self._registry.name, "timers": timers,
+                                   "retentionMs": self._retention_ms, "worker": self._worker}
         response = await self._transport.request(
             "timers/declare", to_json(body | fields), expect="missing", deadline=deadline)
         waiting = set(map(_key, response.get("waiting", ())))
         for queue, name in waiting - self._waiting:
             log.warning("%s of queue %s waits, because it is an older version; it applies once "
-                        "the workers with newer code have stopped (see `queenctl workers`)",
+                        "the workers with newer code have stopped (see `queenctl workers list`)",
                         name, queue)
         self._waiting = waiting
         return response
@@ -147,8 +143,8 @@ class Timers:
     async def _set(self, schedule: Schedule) -> str:
         """Sets a timer, and returns its message id. An unchanged timer keeps its next due time."""
         # Create a missing queue as it is declared, because the timer would create an ordered one.
-        settings = await load_settings(self._transport, self._registry.queue(schedule.queue))
-        timer = compat.supported_timer(self._features, settings.is_current, _to_timer(schedule))
+        await load_settings(self._transport, self._registry.queue(schedule.queue))
+        timer = _to_timer(schedule)
         try:
             response = await self._transport.request("timers", to_json([timer]), expect="results")
         except BrokerError as error:

@@ -8,7 +8,6 @@ from time import monotonic
 
 from ...base.arguments import to_json
 from ...errors import QueenError
-from ...protocol.compat import lacks_route
 from ..common.lease import Lease
 from ..common.logs import worker_logger
 from ..common.state import WorkerState
@@ -35,10 +34,7 @@ async def watch_cancellations(state: WorkerState, tracked: set[Lease]) -> None:
                 # With a deadline of now, each broker is tried only once.
                 response = await state.transport.request(
                     "lease/check", body, expect="cancelled", deadline=monotonic())
-            except QueenError as error:
-                if lacks_route(error):  # the broker is too old
-                    log.info("cancellations are noticed only when leases are renewed: %s", error)
-                    return
+            except QueenError:
                 break
             for job in response["cancelled"]:
                 leases[job["leaseId"]].add_cancelled(job)

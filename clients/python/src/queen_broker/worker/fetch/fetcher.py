@@ -5,6 +5,7 @@ was full, the queue has a known *backlog*, and slots are *reserved* for its next
 not wait, because the other queues cannot use those slots meanwhile.
 """
 import asyncio
+import math
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from time import monotonic
@@ -15,7 +16,6 @@ from ...base.arguments import to_json
 from ...errors import QueenError
 from ...jobs.batch import MAX_SIZE
 from ...jobs.registry import Registry
-from ...protocol import compat
 from ...protocol.transport import parse
 from ..common.delivery import Delivery
 from ..common.lease import Lease
@@ -173,9 +173,9 @@ class Fetcher:
                 # lease's job again, before this worker has saved its step. A quarter is a guess.
                 wait = min(wait, pop["leaseSeconds"] / 4)
             query = {**pop, **start, "wait": "true", "timeout": round(wait * 1000)}
-            if wait:  # the broker may hold a waiting pop a little longer, to return more jobs
-                gather = self._state.options.gather_seconds
-                query |= compat.gather_query(self._settings.current.features, gather)
+            # The broker may hold a waiting pop a little longer, to return more jobs.
+            if wait and (gather := self._state.options.gather_seconds):
+                query["gather"] = math.ceil(gather * 1000)
             if subscription.group:
                 query["consumerGroup"] = subscription.group
             response = await self._state.transport.request(

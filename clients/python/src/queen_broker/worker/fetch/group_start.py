@@ -32,7 +32,7 @@ async def first_start(transport: Transport, started_at: float) -> Mapping[str, s
         return ONLY_NEW
     headers: list[Mapping[str, str]] = []
     try:
-        await transport.request("capabilities", expect="features", on_headers=headers.append)
+        await transport.request("capabilities", expect="version", on_headers=headers.append)
         date = parsedate_to_datetime(headers[-1].get("Date", "")).timestamp()
     except (BrokerError, ValueError):
         return ONLY_NEW

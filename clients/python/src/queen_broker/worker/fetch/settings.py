@@ -5,13 +5,11 @@ a queue with failure hooks, this also keeps the broker sending failure notices.
 """
 import asyncio
 import math
-from dataclasses import replace
 from time import monotonic
 
 from ...client.queue_checks import QueueChecks
 from ...errors import QueenError
 from ...jobs.registry import Registry, Subscription
-from ...protocol import compat
 from ...protocol.queues import Declaration, QueueSettings, load_settings, subscribe
 from ...protocol.transport import Transport
 from ..common.logs import worker_logger
@@ -49,28 +47,15 @@ class Settings:
         # at once if the broker reports that the queue has none.
         is_due = not settings.has_notices or monotonic() - self._subscribed_at > _SUBSCRIBE_INTERVAL
         if self._has_hooks and is_due:
-            if not await subscribe(transport, self._declared.queue):
-                raise QueenError(compat.too_old_for("failure hooks"))
+            await subscribe(transport, self._declared.queue)
             self._subscribed_at = monotonic()
         if self._subscription.source:  # `current` must describe the queue of notices itself
             settings = await load_settings(transport, Declaration(self._queue))
-        features = await compat.features(transport)
-        # A hook compensates by undoing the saved steps of its failed job.
-        if self._subscription.compensates:
-            compat.require(features, "sagas", "hooks that compensate")
-        self.current = replace(settings, features=features, counts_failures=compat.counts_failures(
-            features, settings.is_current, settings.cumulative))
+        self.current = settings
 
     async def check(self) -> None:
-        """Raises if the broker cannot serve the handlers, and warns of surprising settings."""
+        """Warns of surprising settings."""
         settings, registry = self.current, self._registry
-        for name, handler in self._subscription.handlers.items():
-            if handler.is_workflow:
-                compat.require(settings.features, "workflows", f"workflows, such as {name}")
-            if handler.at_most_once:  # it records each start among the job's steps
-                compat.require(settings.features, "workflows", "at_most_once")
-        if registry.stores_logs and "output" not in settings.features:
-            registry.mistakes.warn(compat.too_old_for("store_logs, so no log is stored"))
         if settings.ordered and self._declared.merged.get("ordering") == "none":
             log.warning("queue %s is ordered, so each of its partitions runs one job at a time",
                         self._queue)
@@ -79,11 +64,8 @@ class Settings:
             await QueueChecks(registry, lambda: self._transport).check_moves(self._queue)
 
     async def watch(self) -> None:
-        """Reads the settings regularly, and warns of changes that the application may not expect.
-
-        It returns for an ordered queue on an older broker, which would read all partitions for it.
-        """
-        while compat.may_poll_settings(self.current.is_current, self.current.ordered):
+        """Reads the settings regularly, and warns of changes that may be unexpected."""
+        while True:
             await asyncio.sleep(_READ_INTERVAL)
             before = self.current
             try:

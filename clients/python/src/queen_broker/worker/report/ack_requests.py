@@ -12,7 +12,6 @@ from typing import Any
 
 from ...base.arguments import to_json
 from ...errors import QueenError, is_invalid
-from ...protocol.compat import ack_members
 from ...protocol.transport import Transport, parse
 from ..common.delivery import Delivery
 from ..common.logs import worker_logger
@@ -109,10 +108,8 @@ class AckRequests:
 
 def _encode(job: Delivery, outcome: Outcome) -> str:
     """Returns one ack as a JSON object. The status `completed` is the default, and is left out."""
-    # `run` has the fields for the broker's statistics. For a broker that is too old for them,
-    # `ack_members` drops these and the error's type.
+    # `run` has the fields for the broker's statistics.
     run = f',"taskName":{_quoted(job.task)}{job.run_fields}' if job.task else job.run_fields
-    run, outcome = ack_members(job._settings.is_current, run, outcome)
     ack = f"{{{job.fence}{run}"
     if "result" in outcome:  # it is JSON already, so `to_json` below must not encode it again
         ack += f',"result":{outcome["result"]}'

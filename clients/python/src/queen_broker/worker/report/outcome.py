@@ -13,7 +13,6 @@ from ...errors import describe
 from ...jobs.handler_options import HandlerOptions
 from ...jobs.job import Job
 from ...jobs.tracing import in_trace_of
-from ...protocol.compat import keeps_interruptions, takes_retry_limit
 from ...protocol.queues import TASK_BACKOFF
 from ..common.delivery import Delivery
 from ..common.logs import worker_logger
@@ -68,9 +67,9 @@ def given_up(job: Delivery) -> Outcome:
     """Returns a release as it is sent to the broker.
 
     A job with a deadline expires only if it has never started. The release of a started job
-    therefore has `interrupted`, if the broker knows that field, and later pops report it.
+    therefore has `interrupted`, and later pops report it.
     """
-    if job.has_started and keeps_interruptions(job._settings.features):
+    if job.has_started:
         return {"status": "postponed", "interrupted": True}
     return {"status": "postponed"}
 
@@ -133,11 +132,8 @@ def with_retry_policy(outcome: Outcome, job: Job, handler: HandlerOptions) -> Ou
     default = TASK_BACKOFF if is_consumer and not job._settings.has_retry_delay else None
     if (backoff := handler.backoff or default) and "delayMs" not in outcome:
         outcome["delayMs"] = retry_delay(backoff, job.failures)
-    if handler.retries is not None and takes_retry_limit(job._settings.is_current):
+    if handler.retries is not None:
         outcome["retryLimit"] = handler.retries
-    elif handler.retries is not None and job.last_attempt:
-        # An older broker accepts no retry limit in an ack, so the worker ends the retries itself.
-        outcome["status"] = "dlq"
     elif handler.batch and _lacks_delivery_for_retry(job):
         # Repeating the queue's limit in the ack saves the retry. The broker does not count a
         # delivery towards `maxDeliveries` if its ack has a `retryLimit` that is not yet used up.
@@ -157,7 +153,7 @@ def _lacks_delivery_for_retry(job: Job) -> bool:
     # cumulative queue has no spare, because the job would get the same `attempt` twice.
     spare = settings.retry_limit < settings.max_deliveries and not settings.cumulative
     is_out_of_deliveries = 0 < settings.max_deliveries <= job.attempt + spare  # 0 is no limit
-    return not job.last_attempt and is_out_of_deliveries and takes_retry_limit(settings.is_current)
+    return not job.last_attempt and is_out_of_deliveries
 
 
 def _format(error: BaseException) -> str:

@@ -18,8 +18,7 @@ from typing import Any, NamedTuple
 
 from ...base.arguments import to_json
 from ...client.outbox import take
-from ...errors import BrokerError, QueenError, is_invalid
-from ...protocol.compat import too_old_for
+from ...errors import QueenError, is_invalid
 from ..common.delivery import Delivery
 from ..common.logs import worker_logger
 from ..common.state import LEASE_PAUSE, WorkerState
@@ -168,9 +167,8 @@ class OutputWriter:
                 await self._send(batch[:half])
                 await self._send(batch[half:])
                 return
-            is_old = isinstance(error, BrokerError) and error.unknown_route
             for item in batch:
-                self._give_up(item, too_old_for("output") if is_old else str(error))
+                self._give_up(item, str(error))
 
     async def _request(self, batch: list[_Item]) -> Any:
         """Makes one request, and returns the broker's list of the items that it has not stored.

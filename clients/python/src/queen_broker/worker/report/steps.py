@@ -19,10 +19,9 @@ from urllib.parse import quote
 from ...base.arguments import to_json
 from ...base.background import Mailbox
 from ...client.outbox import take
-from ...errors import BrokerError, UnavailableError, is_invalid
+from ...errors import BrokerError, UnavailableError, is_invalid, is_not_found
 from ...jobs.job import Job
 from ...jobs.steps.journal import NO_RESPONSE, OUTPUT_KINDS, lacks_key, new_response
-from ...protocol.compat import too_old_for
 from ...protocol.message import job_path
 from ..common.delivery import Delivery
 from ..common.logs import worker_logger
@@ -123,7 +122,8 @@ class StepRequests:
         # job from a later one with the same id.
         elif kind == "notice":
             queue, job_id, uid = (str(job.payload.get(key)) for key in ("queue", "jobId", "uid"))
-            path = f"{job_path(queue, job_id)}/{text}&uid={quote(uid)}"
+            separator = "&" if "?" in text else "?"
+            path = f"{job_path(queue, job_id)}/{text}{separator}uid={quote(uid)}"
             self._state.spawn(send(path, body=None, expect="children"))
         elif kind == "overrun":  # a step ignores its timeout, and `text` is the error
             for each in self.on_overrun:
@@ -153,9 +153,7 @@ class StepRequests:
         [result] = response.get("results", [response])  # a failed request has its own `status`
         if result["status"] == "cancelled":  # the lease holds, but the job has been cancelled
             return {**read, "holderCancelled": True}
-        # "rejected" comes from an older broker that does not know `release`. Its read is accepted,
-        # because that broker has no `continue_with` either.
-        return read if result["status"] in ("saved", "rejected") else result
+        return read if result["status"] == "saved" else result
 
     def _submit(self, job: Delivery, text: str, response: Future[Any]) -> None:
         self._add(_Write(job, f"{{{job.fence},{text[1:]}", response, monotonic()))
@@ -226,11 +224,9 @@ class StepRequests:
         except UnavailableError:
             return _UNAVAILABLE
         except BrokerError as error:
-            if error.unknown_route:
-                return {"status": "failed", "error": too_old_for(f"steps: {error}")}
             return {"status": "rejected" if is_invalid(error) else "failed", "error": str(error),
                     "code": error.code, "tooLarge": error.status == 413,
-                    "notFound": error.status == 404}
+                    "notFound": is_not_found(error)}
 
 
 def _lacks_values(write: _Write) -> bool:

@@ -22,8 +22,6 @@ async def warn_of_unread(transport: Transport, job: Delivery) -> None:
 
     Call it after the job's ack, because a message can arrive until then.
     """
-    if "entities" not in job._settings.features:  # an older broker reports no unread messages
-        return
     with suppress(QueenError):
         status = await transport.request(job_path(job.queue, job.job_id or ""), expect="state",
                                          deadline=monotonic() + _TIMEOUT)

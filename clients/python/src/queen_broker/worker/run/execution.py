@@ -69,8 +69,8 @@ class Execution:
         return run(hooks, wait)
 
     def _can_log(self) -> bool:
-        """Whether the job can have a stored log: it is tracked, and the broker stores output."""
-        return self.job._attempt is not None and "output" in self.job._settings.features
+        """Whether the job can have a stored log: only a tracked one can."""
+        return self.job._attempt is not None
 
     async def _run_logged(self, hooks: RunHooks, wait: Wait | None) -> Outcome:
         """Like `_run`, and marks the start and the end of the attempt in the job's stored log."""

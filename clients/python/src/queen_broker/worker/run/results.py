@@ -11,7 +11,6 @@ from ...errors import Postpone, Retry, Throttled, decisive, is_permanent
 from ...jobs.job import Handler, Job
 from ...jobs.middleware import RunHooks
 from ...jobs.steps.failures import to_failure
-from ...protocol.compat import has_holds
 from ..report.outcome import COMPLETED, RELEASED, Outcome, failed, without_result
 
 Emits = dict[Job, list[str]]
@@ -76,8 +75,7 @@ def raised(job: Job, handler: Handler, error: BaseException) -> Outcome:
     cause = decisive(error)  # the error itself, or the member of an exception group that counts
     if isinstance(cause, Postpone):
         outcome: Outcome = {"status": "postponed", "delayMs": math.ceil(cause.delay * 1000)}
-        # `Throttled` also pauses the job's partition or its queue, unless the broker is too old.
-        if isinstance(cause, Throttled) and has_holds(job._settings.features):
+        if isinstance(cause, Throttled):  # it also pauses the job's partition or its queue
             outcome["hold"] = "queue" if cause.queue else "partition"
         return outcome
     # `is_final` means that the error comes from a saved step, so every retry would replay it.

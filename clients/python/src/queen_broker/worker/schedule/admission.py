@@ -16,7 +16,7 @@ from ..common.delivery import Delivery
 from ..common.expiry import expiry_of
 from ..common.limits import MAX_PREFETCH
 from ..common.logs import worker_logger
-from ..report.outcome import COMPLETED, RELEASED, UNDECRYPTABLE, Outcome, failed
+from ..report.outcome import COMPLETED, RELEASED, Outcome, failed
 from .hookless_tasks import HooklessTasks
 
 log = worker_logger("admission")
@@ -44,8 +44,6 @@ class Admission:
         # later pop has delivered it again, after a seek.
         if not job.may_start or job.partition_id in job.lease.superseded:
             return RELEASED
-        if job.undecryptable:
-            return UNDECRYPTABLE
         # With `may_wait`, `route` raises UnknownTask for the notice of an unknown task, because a
         # worker with newer code may have a hook for that task. Without it, the App's general hooks
         # run. `covers` says that the list of workers shows that no worker has such a hook.

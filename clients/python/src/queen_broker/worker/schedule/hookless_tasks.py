@@ -18,7 +18,6 @@ from typing import Any
 from ...errors import QueenError
 from ...jobs.notices import failed_task
 from ...jobs.registry import Subscription
-from ...protocol.compat import reports_hooks
 from ...protocol.transport import Transport
 from ...protocol.workers import list_workers
 from ..common.logs import worker_logger
@@ -84,9 +83,7 @@ def _hookless(runners: list[Any], readers: list[Any]) -> set[str]:
         for queue in worker["queues"]:
             if worker["id"] not in reader_ids:
                 run.update(queue["tasks"] if worker["state"] == "live" else ())
-            elif queue["moreTasks"] or not reports_hooks(worker.get("library")):
-                # This reader's list of tasks is cut off, or its library is too old to list the
-                # tasks for which it has only hooks. It may therefore know any task.
+            elif queue["moreTasks"]:  # this reader's list is cut off, so it may know any task
                 return set()
             else:
                 known.update(queue["tasks"])

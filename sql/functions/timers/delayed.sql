@@ -1,0 +1,43 @@
+-- Delayed pushes. While one waits, a push with its id replaces it. Once it has been appended, a row of log_timer_keys
+-- makes that id a duplicate for the queue's dedup window. With `deduplicate`, _admit_timer writes the row in advance.
+
+-- The timers that hold a queue's delayed pushes, in the order of their keys. core/broker/timers/delayed_message.cpp
+-- makes those.
+CREATE OR REPLACE FUNCTION queen._delayed_pushes(p_tenant uuid, p_queue text) RETURNS TABLE (timer_key text)
+LANGUAGE sql STABLE AS $$
+    (SELECT t.timer_key FROM queen.log_timers t
+     WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key >= 'debounce:' AND t.timer_key < 'debounce;'
+       AND t.latest_at IS NOT NULL ORDER BY t.timer_key)
+    UNION ALL
+    (SELECT t.timer_key FROM queen.log_timers t
+     WHERE t.tenant_id = p_tenant AND t.queue = p_queue AND t.timer_key >= 'delay:' AND t.timer_key < 'delay;'
+       AND length(t.timer_key) = 38 AND ltrim(substr(t.timer_key, 7), '0123456789abcdef') = '' ORDER BY t.timer_key)
+$$;
+
+-- Whether a timer is a delayed push whose producer has chosen the transaction id.
+CREATE OR REPLACE FUNCTION queen._may_be_resent(p_key text, p_txn text, p_message_id uuid) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT starts_with(p_key, 'delay:') AND length(p_key) = 38 AND p_txn <> p_message_id::text
+$$;
+
+CREATE OR REPLACE FUNCTION queen._is_taken(p_tenant uuid, p_queue text, p_key text, p_now timestamptz) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen.log_timer_keys k
+                   WHERE k.tenant_id = p_tenant AND k.queue = p_queue COLLATE "C" AND k.timer_key = p_key COLLATE "C"
+                     AND k.expires_at >= p_now);
+END $$;
+
+-- Records the ids of the delayed pushes among some locked timers, which are being appended.
+CREATE OR REPLACE FUNCTION queen._take_ids(p_rows tid[], p_now timestamptz) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO queen.log_timer_keys AS k (tenant_id, queue, timer_key, expires_at)
+    SELECT n.tenant_id, n.queue, unnest(n.keys), queen._call_expiry(q, p_now, p_now)
+    FROM (SELECT t.tenant_id, t.queue, array_agg(t.timer_key) AS keys FROM queen.log_timers t
+          WHERE t.ctid = ANY (p_rows) AND CASE WHEN queen._may_be_resent(t.timer_key, t.txn, t.message_id)
+                                               THEN NOT queen._is_taken(t.tenant_id, t.queue, t.timer_key, p_now) END
+          GROUP BY 1, 2) n, queen._queue(n.tenant_id, n.queue COLLATE "default") q
+    WHERE q.dedup_window_seconds IS DISTINCT FROM 0
+    ON CONFLICT (tenant_id, queue, timer_key) DO UPDATE SET expires_at = excluded.expires_at;
+END $$;

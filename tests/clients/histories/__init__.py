@@ -1,0 +1,1 @@
+"""Half-done jobs, as the libraries of each release leave them."""
