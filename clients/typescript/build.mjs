@@ -11,7 +11,7 @@ if (!existsSync('node_modules/typescript') || !existsSync('node_modules/esbuild'
   execSync(`npm ci ${flags}`, { stdio: ['ignore', 2, 2] });
 }
 const { build } = await import('esbuild');
-const options = { platform: 'node', format: 'cjs', target: 'node18' };
+const options = { platform: 'node', format: 'cjs', target: 'node26' };
 
 rmSync('dist', { recursive: true, force: true });
 execFileSync(process.execPath, ['node_modules/typescript/bin/tsc'], { stdio: 'inherit' });
