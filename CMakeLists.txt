@@ -1,5 +1,5 @@
 # Queen broker: options, presets and subdirectories. Nothing is compiled here.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(queen VERSION 0.8.0 LANGUAGES C CXX)
 
 option(QUEEN_BUILD_TESTS "Build the test programs" ON)

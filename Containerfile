@@ -4,11 +4,16 @@
 #   docker run -e JWT_ENABLED=false -p 127.0.0.1:6632:6632 queen-broker
 # The target "worker" is the example worker of compose.yaml.
 ARG BASE=docker.io/library/debian:12-slim
+ARG MICROMAMBA=docker.io/mambaorg/micromamba:2
+
+FROM ${MICROMAMBA} AS micromamba
 
 # The compiler has a stage of its own, so that a change to the source does not install it again.
 FROM ${BASE} AS toolchain
-COPY tools/lib.sh /src/tools/
-RUN bash -c 'source /src/tools/lib.sh && ensure_packages "${QUEEN_BUILD_PACKAGES[@]}" dpkg-dev file && ensure_node'
+COPY --from=micromamba /bin/micromamba /usr/local/bin/
+COPY tools/lib.sh tools/install-toolchain /src/tools/
+RUN /src/tools/install-toolchain
+RUN bash -c 'source /src/tools/lib.sh && ensure_packages "${QUEEN_BUILD_PACKAGES[@]}" dpkg-dev file'
 
 FROM toolchain AS build
 COPY . /src

@@ -4,7 +4,6 @@ find_package(Poco REQUIRED COMPONENTS Foundation Net NetSSL Crypto Util DataPost
 find_package(OpenSSL 3.0 REQUIRED)
 find_package(PostgreSQL REQUIRED)
 find_package(yaml-cpp REQUIRED)
-find_package(tl-expected REQUIRED)
 find_package(ZLIB REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(zstd REQUIRED IMPORTED_TARGET libzstd)

@@ -10,11 +10,14 @@
 #
 # The headers hold no code of ours, so an edit never rebuilds them. tools/tidy runs without them,
 # unless it has --units, and therefore reports a missing #include.
-set(queen_product_headers
+#
+# Poco 1.11 calls its own format() unqualified, which is ambiguous once std::format is declared. Its
+# header therefore comes first.
+set(queen_product_headers <Poco/Format.h>
   <algorithm> <array> <atomic> <charconv> <chrono> <condition_variable> <coroutine> <deque>
-  <filesystem> <functional> <future> <list> <map> <memory> <mutex> <optional> <random> <ranges> <set>
-  <span> <sstream> <stop_token> <string> <string_view> <thread> <unordered_map> <unordered_set>
-  <variant> <vector> <tl/expected.hpp>)
+  <expected> <filesystem> <functional> <future> <list> <map> <memory> <mutex> <optional> <random>
+  <ranges> <set> <span> <sstream> <stop_token> <string> <string_view> <thread> <unordered_map>
+  <unordered_set> <variant> <vector>)
 set(queen_cold_headers ${queen_product_headers})
 set(queen_test_headers ${queen_product_headers} <fstream> <gtest/gtest.h> <gmock/gmock.h>)
 set(queen_property_headers ${queen_test_headers} <rapidcheck.h>)
@@ -36,7 +39,7 @@ function(queen_use_precompiled target kind)
     file(CONFIGURE OUTPUT "${source}" CONTENT "")
     # ccache hashes this file instead of the compiled header, which is large and not reproducible.
     file(CONFIGURE OUTPUT "${CMAKE_BINARY_DIR}/CMakeFiles/queen_pch_${kind}.dir/cmake_pch.hxx${CMAKE_PCH_EXTENSION}.sum"
-      CONTENT "${queen_${kind}_headers} ${tl-expected_VERSION} ${queen_${kind}_version}")
+      CONTENT "${queen_${kind}_headers} ${CMAKE_CXX_COMPILER_VERSION} ${Poco_VERSION} ${queen_${kind}_version}")
     add_library(queen_pch_${kind} OBJECT EXCLUDE_FROM_ALL "${source}")
     target_precompile_headers(queen_pch_${kind} PRIVATE ${queen_${kind}_headers})
     target_compile_options(queen_pch_${kind} PRIVATE ${queen_${kind}_options} ${queen_visibility})

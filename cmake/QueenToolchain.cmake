@@ -1,8 +1,16 @@
 # Compiler and linker settings shared by every target of the tree.
-set(CMAKE_CXX_STANDARD 20)
+set(queen_oldest_GNU 16)
+set(queen_oldest_Clang 22)
+if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS "${queen_oldest_${CMAKE_CXX_COMPILER_ID}}")
+  message(FATAL_ERROR "Queen broker needs GCC 16 or Clang 22, but ${CMAKE_CXX_COMPILER} is version "
+                      "${CMAKE_CXX_COMPILER_VERSION}. Remove ${CMAKE_BINARY_DIR}, and set CC and CXX to a newer one.")
+endif()
+
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
-set(CMAKE_C_STANDARD 11)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # there are none, and a scanned file cannot join a unity unit
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_EXTENSIONS OFF)
 # One code model for programs and plugins, so that they share a precompiled header.
 add_compile_options(-fPIC -fno-semantic-interposition)
@@ -30,7 +38,7 @@ add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}/= -ffile-prefix-map=${
 
 find_program(QUEEN_LLD ld.lld)
 if(QUEEN_LLD)
-  add_link_options(-fuse-ld=lld)
+  set(CMAKE_LINKER_TYPE LLD)
 endif()
 
 if(QUEEN_SANITIZE)
@@ -46,13 +54,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
   add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
   target_compile_options(queen_warnings INTERFACE -Wno-overlength-strings) # embedded files
-  # Clang 22 calls __COUNTER__ an extension. clang-tidy may be newer than the compiler.
-  target_compile_options(queen_warnings INTERFACE -Wno-unknown-warning-option -Wno-c2y-extensions)
-  if(QUEEN_SANITIZE MATCHES "undefined")
-    add_compile_options(-fno-sanitize=function) # Clang 14 cannot assemble a coroutine with this check
-  endif()
+  target_compile_options(queen_warnings INTERFACE -Wno-c2y-extensions) # __COUNTER__
   if(QUEEN_SANITIZE MATCHES "address")
-    add_compile_options(-g1 -D__SANITIZE_ADDRESS__) # GCC defines the macro itself
+    add_compile_options(-g1)
     # ccache hashes the file only under the option's older name, and does not make its path relative.
     add_compile_options(-fsanitize-blacklist=${queen_relative_root}/tests/fuzz/sanitizer_ignorelist.txt)
   endif()
@@ -60,8 +64,6 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
 endif()
 # GCC otherwise starts to collect garbage at 128 MiB, which takes several percent of a large unit's time.
 add_compile_options(--param=ggc-min-heapsize=524288)
-# With precompiled headers, GCC 12 reports false overflows inside std::string concatenation.
-target_compile_options(queen_warnings INTERFACE -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread)
 if(CMAKE_UNITY_BUILD) # GCC takes the files of a unit for headers, which may not use file-local types
   target_compile_options(queen_warnings INTERFACE $<$<COMPILE_LANGUAGE:CXX>:-Wno-subobject-linkage>)
 endif()

@@ -23,8 +23,8 @@ function(queen_unit target unit)
 endfunction()
 
 # Puts the remaining C++ sources of the target into its main unit, and replaces the sources with their
-# units. A generated file, or one with definitions of its own, stays apart. units.txt lists the target
-# and the unit of every source for `tools/tidy --units`.
+# units. A generated file, or one with definitions or options of its own, stays apart. units.txt lists
+# the target and the unit of every source for `tools/tidy --units`.
 file(WRITE "${CMAKE_BINARY_DIR}/units.txt" "")
 function(queen_make_units target)
   get_target_property(sources ${target} SOURCES)
@@ -36,7 +36,8 @@ function(queen_make_units target)
     cmake_path(ABSOLUTE_PATH source BASE_DIRECTORY "${folder}" NORMALIZE OUTPUT_VARIABLE path)
     cmake_path(IS_PREFIX CMAKE_BINARY_DIR "${path}" generated)
     get_source_file_property(definitions "${path}" TARGET_DIRECTORY ${target} COMPILE_DEFINITIONS)
-    if(NOT source MATCHES "\\.cpp$" OR generated OR NOT EXISTS "${path}" OR definitions)
+    get_source_file_property(options "${path}" TARGET_DIRECTORY ${target} COMPILE_OPTIONS)
+    if(NOT source MATCHES "\\.cpp$" OR generated OR NOT EXISTS "${path}" OR definitions OR options)
       list(APPEND apart "${source}")
       continue()
     endif()

@@ -23,6 +23,19 @@ install(FILES ../LICENSE DESTINATION share/doc/queen-broker RENAME copyright)
 install(FILES ../LICENSE DESTINATION share/doc/queen-plugin-dev RENAME copyright COMPONENT plugin-sdk)
 # Only dpkg writes to /etc. A plain `cmake --install` would overwrite the operator's edits.
 install(FILES queen.yaml DESTINATION /etc/queen COMPONENT conffiles EXCLUDE_FROM_ALL)
+# Debian 12's C++ library is older than the compiler's, so the package brings its own.
+foreach(library libstdc++.so.6 libgcc_s.so.1)
+  execute_process(COMMAND "${CMAKE_CXX_COMPILER}" -print-file-name=${library}
+    OUTPUT_VARIABLE path OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+  file(REAL_PATH "${path}" path)
+  install(FILES "${path}" DESTINATION lib/queen RENAME ${library} COMPONENT cxx-runtime EXCLUDE_FROM_ALL)
+endforeach()
+install(CODE [[
+  file(GLOB libraries "$ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}/lib/queen/lib*.so.*")
+  execute_process(COMMAND strip ${libraries} COMMAND_ERROR_IS_FATAL ANY)
+]] COMPONENT cxx-runtime EXCLUDE_FROM_ALL)
+set_target_properties(queend queenctl queen-bench PROPERTIES
+  INSTALL_RPATH "$ORIGIN/../lib/queen" BUILD_WITH_INSTALL_RPATH ON)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_CONTACT "Queen broker maintainers" CACHE STRING "Maintainer field of the packages")
@@ -30,7 +43,7 @@ set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "Partitioned message broker on PostgreSQL"
 set(CPACK_PACKAGE_DIRECTORY "${CMAKE_BINARY_DIR}/packages")
 set(CPACK_STRIP_FILES ON)
 set(CPACK_VERBATIM_VARIABLES ON)
-set(CPACK_COMPONENTS_ALL runtime conffiles plugin-sdk)
+set(CPACK_COMPONENTS_ALL runtime conffiles cxx-runtime plugin-sdk)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 
@@ -53,4 +66,5 @@ set(CPACK_DEBIAN_SDK_PACKAGE_SUGGESTS "queen-broker, cmake, g++, libgmock-dev")
 include(CPack)
 cpack_add_component(runtime GROUP broker)
 cpack_add_component(conffiles GROUP broker)
+cpack_add_component(cxx-runtime GROUP broker)
 cpack_add_component(plugin-sdk GROUP sdk)

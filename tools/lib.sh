@@ -6,15 +6,15 @@ QUEEN_ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
 # docs/dependencies.md says what each is for.
 QUEEN_BUILD_PACKAGES=(
-    cmake ninja-build g++ ccache lld pkg-config
+    ninja-build ccache lld pkg-config
     libpoco-dev libssl-dev libyaml-cpp-dev libboost-dev libboost-filesystem-dev libboost-system-dev
-    libzstd-dev zlib1g-dev libxxhash-dev libexpected-dev rapidjson-dev libpq-dev prometheus-cpp-dev
+    libzstd-dev zlib1g-dev libxxhash-dev rapidjson-dev libpq-dev prometheus-cpp-dev
     libcsv-dev libjemalloc-dev liblua5.4-dev postgresql
 )
 QUEEN_MANUAL_PACKAGES=(mkdocs mkdocs-material python3-markdown-it python3-mdit-py-plugins python3-pygments)
+QUEEN_CLANG_PACKAGES=(clang-22 libclang-rt-22-dev clang-tidy-22)
 QUEEN_TEST_PACKAGES=(
-    libgtest-dev libgmock-dev librapidcheck-dev
-    clang libclang-rt-dev clang-tidy
+    libgtest-dev libgmock-dev librapidcheck-dev "${QUEEN_CLANG_PACKAGES[@]}"
     chromium chromium-headless-shell "${QUEEN_MANUAL_PACKAGES[@]}"
     curl git jq libfaketime openssl pgbouncer procps time
     flake8 mypy shellcheck python3-griffe
@@ -26,6 +26,7 @@ QUEEN_SLOW_TEST_PACKAGES=(
     patroni etcd-server python3-etcd buildah mmdebstrap dpkg-dev file iproute2
     python3-build python3-pip python3-venv python3-setuptools python3-wheel
     python3-sqlalchemy python3-asyncpg golang-go php-cli
+    g++-12 libexpected-dev # for the previous release
 )
 # The packages that come with a service, and its name. The tests start their own instances.
 declare -A QUEEN_SERVICES=(
@@ -42,19 +43,29 @@ QUEEN_PRODUCT_TARGETS=({core,plugins,tools,examples,bench}/all)
 # Huge pages save a sixth of the time that Clang takes to parse a file.
 QUEEN_HUGE_PAGES=glibc.malloc.hugetlb=1
 
-# Node and npm build the console and run its tests and tests/sdk. They need not come from Debian.
-ensure_node() {
-    local missing=()
-    command -v node >/dev/null || missing+=(nodejs)
-    command -v npm >/dev/null || missing+=(npm)
-    [[ ${#missing[@]} -eq 0 ]] || ensure_packages "${missing[@]}"
-}
-
 say() { printf '%s\n' "$*" >&2; }
 
 die() {
     say "$*"
     exit 1
+}
+
+# require_version NAME OLDEST COMMAND... : the command prints the program's version.
+require_version() {
+    local name=$1 oldest=$2 found
+    shift 2
+    found=$("$@" 2>/dev/null | grep -Eom1 '[0-9]+(\.[0-9]+)+' | head -1) || true
+    printf '%s\n' "$oldest" "${found:-0}" | sort --version-sort --check=quiet ||
+        die "this needs $name $oldest or later, but $1 is ${found:-missing}; tools/install-toolchain installs it"
+}
+
+require_node() { require_version Node.js 26 node --version; }
+
+# Debian 12 has older versions of all three. CMake checks a compiler that CXX names.
+require_toolchain() {
+    [[ -n ${CXX:-} ]] || require_version GCC 16 g++ -dumpfullversion
+    require_version CMake 4.4 cmake --version
+    require_node
 }
 
 as_root() {

@@ -15,10 +15,8 @@ from pathlib import Path
 
 from tidy_cache import Cache
 
-# A header borrows the flags of a file near it, which may not use bench/harness. Deprecations are
-# left to the compiler, because clang-tidy 22 reports those inside GCC 12's library.
-OPTIONS = ("--quiet", "--config-file=.clang-tidy", f"--extra-arg=-I{Path.cwd()}/bench",
-           "--extra-arg=-Wno-deprecated-declarations")
+# A header borrows the flags of a file near it, which may not use bench/harness.
+OPTIONS = ("--quiet", "--config-file=.clang-tidy", f"--extra-arg=-I{Path.cwd()}/bench")
 NOISE = re.compile(r"^.*(warnings? generated|Suppressed|Use -header-filter).*\n", re.MULTILINE)
 
 
@@ -39,7 +37,7 @@ class Tidy:
         keys = {source: self._key(source) for source in inputs}
         return {source: key for source, key in keys.items() if not self._cache.has_passed(key)}
 
-    def precompile(self, compiler: str, inputs: list[Path]) -> None:
+    def precompile(self, inputs: list[Path]) -> None:
         """Builds the precompiled headers of the inputs, and makes the commands use those."""
         needed = [entry for source in inputs for entry in self._commands(source)]
         builds: list[subprocess.Popen[bytes]] = []
@@ -51,8 +49,7 @@ class Tidy:
             original = str(Path(entry["directory"], words[output]))
             words[output] = str(self._folder / f"{len(builds)}.pch")
             if users := [each for each in needed if original in each["command"]]:
-                command = [compiler, *words[1:], "-w"]
-                builds.append(subprocess.Popen(command, cwd=entry["directory"]))
+                builds.append(subprocess.Popen(words, cwd=entry["directory"]))
             for user in users:
                 user["command"] = user["command"].replace(original, words[output])
         if any([build.wait() for build in builds]):
@@ -89,14 +86,13 @@ class Tidy:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", help="clang-tidy")
-    parser.add_argument("compiler", help="the Clang that belongs to it")
     parser.add_argument("folder", type=Path)
     parser.add_argument("inputs", type=Path, nargs="+")
     options = parser.parse_args()
     tidy = Tidy(options.program, options.folder.resolve())
     pending = tidy.pending([source.resolve() for source in options.inputs])
     print(f"{len(options.inputs) - len(pending)} of these runs have passed before", file=sys.stderr)
-    tidy.precompile(options.compiler, list(pending))
+    tidy.precompile(list(pending))
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         return 0 if all(list(pool.map(tidy.check, pending, pending.values()))) else 1
 

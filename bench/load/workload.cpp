@@ -17,11 +17,11 @@ using Setter = std::function<Result<void>(Workload&, const std::string&)>;
 
 constexpr std::int64_t kMaxConnections = 10'000;
 
-tl::unexpected<Error> invalid(std::string_view reason) {
+std::unexpected<Error> invalid(std::string_view reason) {
     return fail(Errc::invalid_argument, reason);
 }
 
-tl::unexpected<Error> invalid(const Node& member, const std::string& reason) {
+std::unexpected<Error> invalid(const Node& member, const std::string& reason) {
     return invalid(settings::to_string(member.key_place) + ": " + reason);
 }
 

@@ -24,7 +24,7 @@ struct Timing {
 /// The whole broker: database, plugins, pop path, network. start() to stop(), once.
 class BrokerApp {
 public:
-    using Configuration = tl::expected<settings::Loaded, settings::Problems>;
+    using Configuration = std::expected<settings::Loaded, settings::Problems>;
 
     /// @param reloads receives the reload requests that arrive over HTTP; outlives the broker
     /// @param stop asked for: the start ends as soon as it can, what it began is taken down

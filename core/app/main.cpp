@@ -115,12 +115,12 @@ BrokerApp::Configuration load(const CommandLine& line) {
 BrokerApp::Configuration load_again(const CommandLine& line, bool was_blank) {
     std::error_code ignored;
     if (line.config && std::filesystem::is_other(*line.config, ignored)) {
-        return tl::unexpected(
+        return std::unexpected(
             settings::Problems{*line.config + ": only a regular file can be reloaded"});
     }
     auto loaded = load(line);
     if (loaded && loaded->blank_file && !was_blank) { // a writer truncates the file first
-        return tl::unexpected(settings::Problems{
+        return std::unexpected(settings::Problems{
             *line.config + ": is empty; to reset every option to its default, write {}"});
     }
     return loaded;

@@ -43,7 +43,7 @@ bool is_reloadable(const std::string& option) {
                                [&](auto prefix) { return option.starts_with(prefix); });
 }
 
-tl::unexpected<Error> reject(const settings::Problems& problems) {
+std::unexpected<Error> reject(const settings::Problems& problems) {
     std::string text;
     for (const auto& problem : problems) {
         reload_logger().error("reload rejected, nothing changed: " + problem);

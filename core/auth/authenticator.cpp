@@ -65,7 +65,7 @@ Result<std::vector<Key>> configured_keys(const settings::AuthSettings& settings)
 } // namespace
 
 Result<void> check_keys(const settings::AuthSettings& settings) {
-    return configured_keys(settings).map([](const auto&) {});
+    return configured_keys(settings).transform([](const auto&) {});
 }
 
 Result<std::shared_ptr<const Verifier>> make_verifier(const settings::AuthSettings& settings,

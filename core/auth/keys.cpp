@@ -143,7 +143,7 @@ bool signature_fits(Algorithm algorithm, EVP_PKEY* key, std::string_view text,
     return fits;
 }
 
-tl::unexpected<Error> unfit(std::string_view why) {
+std::unexpected<Error> unfit(std::string_view why) {
     ERR_clear_error();
     return fail(Errc::invalid_argument, why);
 }

@@ -23,12 +23,12 @@ struct Pem {
     std::string_view name, text;
 };
 
-tl::unexpected<Error> invalid(const Pem& pem, const std::string& problem) {
+std::unexpected<Error> invalid(const Pem& pem, const std::string& problem) {
     ERR_clear_error();
     return fail(Errc::invalid_argument, std::string(pem.name) + ": " + problem);
 }
 
-tl::unexpected<Error> unusable(const Pem& pem) {
+std::unexpected<Error> unusable(const Pem& pem) {
     const char* reason = ERR_reason_error_string(ERR_peek_last_error());
     return invalid(pem, std::string("cannot be used: ") +
                             (reason != nullptr ? reason : "unknown error"));
@@ -121,7 +121,7 @@ Result<Context::Ptr> make_context(Context::Usage usage, const Pem& ca, const Pem
     if (loaded && !certificate.text.empty()) {
         loaded = use_identity(native, certificate, key);
     }
-    return loaded.map([&] { return context; });
+    return loaded.transform([&] { return context; });
 }
 
 std::string format_time(const ASN1_TIME* time) {

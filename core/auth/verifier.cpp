@@ -17,8 +17,8 @@ using json::Kind;
 using json::Value;
 using std::chrono::seconds;
 
-tl::unexpected<Refusal> refuse(Refusal refusal) {
-    return tl::unexpected<Refusal>(refusal);
+std::unexpected<Refusal> refuse(Refusal refusal) {
+    return std::unexpected<Refusal>(refusal);
 }
 
 /// Converts a NumericDate to whole seconds since the epoch, rounding down. Values far beyond the
@@ -129,7 +129,7 @@ std::optional<std::vector<std::string>> patterns_of(const Value& claim) {
 }
 
 /// A malformed restriction, even null, makes the token invalid. Ignoring it would lift it.
-tl::expected<Identity, Refusal> identity_of(const Value& claims, const Rules& rules) {
+std::expected<Identity, Refusal> identity_of(const Value& claims, const Rules& rules) {
     Identity identity{std::string(claims["sub"].string()), roles_of(claims, rules)};
     if (const Value claim = find_claim(claims, rules.tenant_claim); claim.is(Kind::missing)) {
         if (rules.requires_tenant) {
@@ -154,7 +154,7 @@ tl::expected<Identity, Refusal> identity_of(const Value& claims, const Rules& ru
 
 /// Validates exp, nbf and iat against `now`. Each is optional, but a value that is not a number
 /// fails its check.
-tl::expected<void, Refusal> check_times(const Value& claims, WallTime now, seconds skew) {
+std::expected<void, Refusal> check_times(const Value& claims, WallTime now, seconds skew) {
     const auto at = std::chrono::floor<seconds>(now.time_since_epoch());
     const auto given = [&](std::string_view name) { return !claims[name].is(Kind::missing); };
     if (given("exp")) {
@@ -231,7 +231,7 @@ Verifier::Verifier(Rules rules, std::vector<Key> keys, std::shared_ptr<KeySource
     : rules_(std::move(rules)), keys_(std::move(keys)), published_(std::move(published)),
       clock_(std::move(clock)) {}
 
-tl::expected<Identity, Refusal> Verifier::verify(std::string_view token) const {
+std::expected<Identity, Refusal> Verifier::verify(std::string_view token) const {
     std::string_view parts[3];
     if (token.size() > kMaxTokenBytes || !split(token, parts)) {
         return refuse(Refusal::bad_header);
@@ -273,7 +273,7 @@ Task<> Verifier::await_keys(Workers& workers) const {
     QUEEN_RUN(switch_to(workers));
 }
 
-tl::expected<Verifier::Header, Refusal> Verifier::read_header(std::string_view part) const {
+std::expected<Verifier::Header, Refusal> Verifier::read_header(std::string_view part) const {
     const auto text = from_base64url(part);
     const auto document =
         text ? json::Document::parse(*text) : Result<json::Document>(fail(Errc::internal, ""));
@@ -303,8 +303,8 @@ bool Verifier::offered(Family family) const {
                        [&](const Key& key) { return key.family() == family; });
 }
 
-tl::expected<void, Refusal> Verifier::check_signature(const Header& header, std::string_view text,
-                                                      std::string_view signature) const {
+std::expected<void, Refusal> Verifier::check_signature(const Header& header, std::string_view text,
+                                                       std::string_view signature) const {
     const Family family = family_of(header.algorithm);
     for (const Key& key : keys_) {
         if (key.verifies(header.algorithm, text, signature)) {
@@ -326,7 +326,7 @@ tl::expected<void, Refusal> Verifier::check_signature(const Header& header, std:
             return key->key.verifies(header.algorithm, text, signature);
         };
         if (!candidates.empty() && std::ranges::all_of(candidates, has_first_id)) {
-            return std::ranges::any_of(candidates, verifies) ? tl::expected<void, Refusal>()
+            return std::ranges::any_of(candidates, verifies) ? std::expected<void, Refusal>()
                                                              : refuse(Refusal::bad_signature);
         }
         published_->missed();

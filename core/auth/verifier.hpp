@@ -76,7 +76,7 @@ public:
     Verifier(Rules rules, std::vector<Key> keys, std::shared_ptr<KeySource> published,
              WallClock clock = SystemClock::wall);
 
-    tl::expected<Identity, Refusal> verify(std::string_view token) const;
+    std::expected<Identity, Refusal> verify(std::string_view token) const;
     /// Waits for the download that Refusal::unknown_key has caused, and continues on a worker. The
     /// token may be valid afterwards. It does not wait for a download that the rate limit delays.
     Task<> await_keys(Workers& workers) const;
@@ -86,9 +86,9 @@ private:
         Algorithm algorithm;
         std::string key_id;
     };
-    tl::expected<Header, Refusal> read_header(std::string_view part) const;
-    tl::expected<void, Refusal> check_signature(const Header& header, std::string_view text,
-                                                std::string_view signature) const;
+    std::expected<Header, Refusal> read_header(std::string_view part) const;
+    std::expected<void, Refusal> check_signature(const Header& header, std::string_view text,
+                                                 std::string_view signature) const;
     bool offered(Family family) const;
 
     const Rules rules_;

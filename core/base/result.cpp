@@ -11,16 +11,16 @@ Error& Error::operator=(const Error&) = default;
 Error& Error::operator=(Error&&) noexcept = default;
 Error::~Error() = default;
 
-tl::unexpected<Error> fail(Errc code, std::string_view message, std::string_view sqlstate) {
+std::unexpected<Error> fail(Errc code, std::string_view message, std::string_view sqlstate) {
     return fail(Error(code, std::string(message), std::string(sqlstate)));
 }
 
-tl::unexpected<Error> fail(const Error& error) {
-    return tl::unexpected<Error>(error);
+std::unexpected<Error> fail(const Error& error) {
+    return std::unexpected<Error>(error);
 }
 
-tl::unexpected<Error> fail(Error&& error) noexcept {
-    return tl::unexpected<Error>(std::move(error));
+std::unexpected<Error> fail(Error&& error) noexcept {
+    return std::unexpected<Error>(std::move(error));
 }
 
 } // namespace queen

@@ -1,8 +1,7 @@
 #pragma once
 #include "base/errc.hpp"
 
-#include <tl/expected.hpp>
-
+#include <expected>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -28,10 +27,10 @@ struct Error {
 };
 
 template <class T>
-using Result = tl::expected<T, Error>;
+using Result = std::expected<T, Error>;
 
-tl::unexpected<Error> fail(Errc code, std::string_view message, std::string_view sqlstate = {});
-tl::unexpected<Error> fail(const Error& error);
-tl::unexpected<Error> fail(Error&& error) noexcept;
+std::unexpected<Error> fail(Errc code, std::string_view message, std::string_view sqlstate = {});
+std::unexpected<Error> fail(const Error& error);
+std::unexpected<Error> fail(Error&& error) noexcept;
 
 } // namespace queen

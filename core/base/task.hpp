@@ -3,7 +3,7 @@
 // A Task starts when it is awaited, and continues on whichever thread resumes it. Three rules keep
 // that safe:
 //
-// - Await named values only, because GCC 12 and Clang 14 miscompile temporaries in a co_await
+// - Await named values only, because compilers have miscompiled temporaries in a co_await
 //   expression. A temporary Task does not compile; QUEEN_AWAIT and QUEEN_TRY give it a name.
 // - A task outlives the statement that creates it. A reference or view parameter must therefore
 //   refer to a named object of the awaiting caller, never to a temporary.
@@ -186,7 +186,7 @@ namespace detail {
 template <class T>
 struct Suspension : std::suspend_always {
     // Once `start` has shared the Resume, another thread may destroy this object. It is not
-    // inlined, because Clang 14 would keep its local variables in the coroutine's frame.
+    // inlined, so that the compiler cannot keep its local variables in the coroutine's frame.
     [[gnu::noinline]] void await_suspend(std::coroutine_handle<> task) {
         const auto run = std::move(start);
         const Resume<T> resume(task, outcome);

@@ -44,7 +44,7 @@ unsigned char* bytes_of(std::string& text) {
     return reinterpret_cast<unsigned char*>(text.data());
 }
 
-tl::unexpected<Error> not_opened(const char* why) {
+std::unexpected<Error> not_opened(const char* why) {
     return fail(Errc::corrupt, std::string("the payload cannot be decrypted: ") + why);
 }
 
@@ -63,7 +63,7 @@ Result<Cipher> Cipher::from_hex(std::string_view key,
     for (const std::string& other : decryption_keys) {
         added = added.and_then([&] { return cipher.add_key(other); });
     }
-    return added.map([&] { return std::move(cipher); });
+    return added.transform([&] { return std::move(cipher); });
 }
 
 Result<void> Cipher::add_key(std::string_view hex) {

@@ -40,11 +40,11 @@ ZSTD_DCtx& decompressor() {
     return *context;
 }
 
-tl::unexpected<Error> corrupt(std::string_view why) {
+std::unexpected<Error> corrupt(std::string_view why) {
     return fail(Errc::corrupt, "segment is damaged: " + std::string(why));
 }
 
-tl::unexpected<Error> too_large(std::size_t limit) {
+std::unexpected<Error> too_large(std::size_t limit) {
     return corrupt("it is over " + std::to_string(limit) + " bytes when decompressed");
 }
 

@@ -17,7 +17,7 @@ const queen_host_candidates CandidateInstance::kHostCandidates{sizeof(queen_host
                                                                host_cluster_share,
                                                                host_scope_error};
 
-tl::expected<std::shared_ptr<CandidateInstance>, std::string>
+std::expected<std::shared_ptr<CandidateInstance>, std::string>
 CandidateInstance::create(Parts parts) {
     auto instance = make<CandidateInstance>(std::move(parts));
     if (instance && (*instance)->table_.wants_backlog != nullptr) {

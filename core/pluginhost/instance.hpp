@@ -64,7 +64,7 @@ protected:
     /// create().
     /// @return the instance, or a printable error message
     template <class Kind, class... More>
-    static tl::expected<std::shared_ptr<Kind>, std::string> make(Parts parts, More... more);
+    static std::expected<std::shared_ptr<Kind>, std::string> make(Parts parts, More... more);
 
     /// The delay before the next tick after a call has failed. The value is a guess.
     static constexpr Nanoseconds kAfterFault = std::chrono::seconds(1);
@@ -130,15 +130,15 @@ private:
 };
 
 template <class Kind, class... More>
-tl::expected<std::shared_ptr<Kind>, std::string> Instance::make(Parts parts, More... more) {
+std::expected<std::shared_ptr<Kind>, std::string> Instance::make(Parts parts, More... more) {
     const auto table = Kind::read(parts.library->factory(Kind::kKind));
     if (!table) {
-        return tl::unexpected(problem(parts.place, parts.name, "",
-                                      parts.library->path() + " " + table.error().message));
+        return std::unexpected(problem(parts.place, parts.name, "",
+                                       parts.library->path() + " " + table.error().message));
     }
     std::shared_ptr<Kind> instance(new Kind(std::move(parts), *table, std::move(more)...));
     if (auto refused = instance->begin(table->create)) {
-        return tl::unexpected(std::move(*refused));
+        return std::unexpected(std::move(*refused));
     }
     return instance;
 }

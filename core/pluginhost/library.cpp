@@ -41,7 +41,7 @@ Mapped& mapped() {
     return *all;
 }
 
-tl::unexpected<Error> refuse(Errc code, const std::string& path, const std::string& why) {
+std::unexpected<Error> refuse(Errc code, const std::string& path, const std::string& why) {
     return fail(code, path + " " + why);
 }
 

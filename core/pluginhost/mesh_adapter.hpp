@@ -22,7 +22,7 @@ public:
     static constexpr const char* kKind = QUEEN_MESH;
     static constexpr auto read = read_mesh_table;
     /// @thread main
-    static tl::expected<std::shared_ptr<MeshInstance>, std::string> create(Parts parts) {
+    static std::expected<std::shared_ptr<MeshInstance>, std::string> create(Parts parts) {
         return make<MeshInstance>(std::move(parts));
     }
     ~MeshInstance() override;

@@ -114,7 +114,7 @@ std::string text_or_empty(const char* text) {
     return text == nullptr ? std::string() : std::string(text);
 }
 
-tl::unexpected<Error> bad_table(const std::string& why) {
+std::unexpected<Error> bad_table(const std::string& why) {
     return fail(Errc::corrupt, "has an invalid option table: " + why);
 }
 
@@ -269,7 +269,7 @@ std::optional<std::string> inherited_variable(const OptionSpec& option,
     return found->second;
 }
 
-tl::expected<OptionValues, settings::Problems>
+std::expected<OptionValues, settings::Problems>
 check_options(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& table,
               const settings::Environment& environment, const Inherited& inherited) {
     settings::Problems problems;
@@ -317,12 +317,12 @@ check_options(const settings::PluginSettings& plugin, const std::vector<OptionSp
         }
     }
     if (!problems.empty()) {
-        return tl::unexpected(std::move(problems));
+        return std::unexpected(std::move(problems));
     }
     return values;
 }
 
-tl::expected<OptionValues, settings::Problems>
+std::expected<OptionValues, settings::Problems>
 with_file_contents(std::string_view plugin, const std::vector<OptionSpec>& table,
                    OptionValues values) {
     for (const OptionSpec& option : table) {
@@ -330,14 +330,14 @@ with_file_contents(std::string_view plugin, const std::vector<OptionSpec>& table
         const auto folder = std::filesystem::path(value.place.file).parent_path();
         Result<std::string> text = value.text;
         if (option.is_file() && !value.text.empty()) {
-            text = read_option_file(folder / value.text).map([&](const std::string& content) {
+            text = read_option_file(folder / value.text).transform([&](const std::string& content) {
                 return value.text + '\0' + content;
             });
         } else if (option.name == "secret" && value.text.starts_with("file:")) {
             text = settings::read_secret_file(value.text, folder);
         }
         if (!text) {
-            return tl::unexpected(settings::Problems{
+            return std::unexpected(settings::Problems{
                 problem(value.place, plugin, option.name, text.error().message)});
         }
         value.text = std::move(*text);

@@ -60,14 +60,14 @@ std::optional<std::string> inherited_variable(const OptionSpec& option,
 /// Computes and validates the effective value of each option. The order of precedence is the
 /// environment, YAML, the inherited setting, and the default. All errors are reported, each as
 /// `file:line:column: plugin 'NAME': OPTION: REASON; allowed: VALUES`.
-tl::expected<OptionValues, settings::Problems>
+std::expected<OptionValues, settings::Problems>
 check_options(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& table,
               const settings::Environment& environment, const Inherited& inherited);
 
 /// Appends a NUL and the file's content to each option that names a file, and replaces `file:PATH`
 /// in the option `secret` with its content. A relative path starts at the folder of the
 /// configuration file that has it.
-tl::expected<OptionValues, settings::Problems>
+std::expected<OptionValues, settings::Problems>
 with_file_contents(std::string_view plugin, const std::vector<OptionSpec>& table,
                    OptionValues values);
 

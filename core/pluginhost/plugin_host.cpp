@@ -76,12 +76,12 @@ PluginHost::PluginHost(Config config, HostServices services)
 
 PluginHost::~PluginHost() = default;
 
-tl::expected<Instance::Parts, settings::Problems>
+std::expected<Instance::Parts, settings::Problems>
 PluginHost::prepare(const settings::PluginSettings& settings,
                     const std::vector<std::string>& folders,
                     const std::vector<Plugin>& others) const {
     const auto refused = [&](const std::string& why) {
-        return tl::unexpected(settings::Problems{problem(settings.place, settings.name, "", why)});
+        return std::unexpected(settings::Problems{problem(settings.place, settings.name, "", why)});
     };
     for (const Plugin& other : others) {
         if (other.name == settings.name) {
@@ -103,13 +103,13 @@ PluginHost::prepare(const settings::PluginSettings& settings,
         check_options(settings, (*library)->options(), config_.environment, config_.inherited)
             .and_then(std::bind_front(with_file_contents, settings.name, (*library)->options()));
     if (!values) {
-        return tl::unexpected(std::move(values.error()));
+        return std::unexpected(std::move(values.error()));
     }
     return Instance::Parts{settings.name,      settings.place, std::move(*library),
                            std::move(*values), config_.limits, services_};
 }
 
-tl::expected<PluginHost::Plugin, settings::Problems>
+std::expected<PluginHost::Plugin, settings::Problems>
 PluginHost::create(Instance::Parts parts, std::shared_ptr<TimerStoreSlot> timer_store) const {
     const std::string kind = parts.library->kind();
     Plugin plugin{parts.name, parts.place, {}, {}, {}, {}};
@@ -141,7 +141,7 @@ PluginHost::create(Instance::Parts parts, std::shared_ptr<TimerStoreSlot> timer_
         });
     }
     if (refusal) {
-        return tl::unexpected(settings::Problems{std::move(*refusal)});
+        return std::unexpected(settings::Problems{std::move(*refusal)});
     }
     return plugin;
 }
@@ -188,7 +188,7 @@ settings::Problems PluginHost::load(const std::vector<settings::PluginSettings>&
     return all;
 }
 
-tl::expected<std::vector<settings::Change>, settings::Problems>
+std::expected<std::vector<settings::Change>, settings::Problems>
 PluginHost::reload(const settings::Settings& settings) {
     std::vector<settings::Change> rebuilt;
     settings::Problems all;
@@ -199,7 +199,7 @@ PluginHost::reload(const settings::Settings& settings) {
         all.insert(all.end(), problems.begin(), problems.end());
     }
     if (!all.empty()) {
-        return tl::unexpected(std::move(all));
+        return std::unexpected(std::move(all));
     }
     // Checked against the staged instances, because a file may have changed since any earlier
     // check.
@@ -208,7 +208,7 @@ PluginHost::reload(const settings::Settings& settings) {
         return found != next.end() && found->source != nullptr;
     });
     if (!all.empty()) {
-        return tl::unexpected(std::move(all));
+        return std::unexpected(std::move(all));
     }
     commit(std::move(next));
     return rebuilt;

@@ -82,7 +82,7 @@ public:
     /// a replaced driver or mesh and starts the new one; a new driver needs serve_timers().
     /// @return the changes of files, which a comparison of the settings does not show
     /// @errors all errors, in printable form; in that case nothing has changed
-    tl::expected<std::vector<settings::Change>, settings::Problems>
+    std::expected<std::vector<settings::Change>, settings::Problems>
     reload(const settings::Settings& settings);
 
     /// Removes a plugin. Its instance is destroyed when the last reference is gone and its last
@@ -129,10 +129,10 @@ private:
         std::shared_ptr<TimerStoreSlot> timer_store = {}; ///< used by a driver
     };
     /// Opens the library and validates the options of a plugin that is to join `others`.
-    tl::expected<Instance::Parts, settings::Problems>
+    std::expected<Instance::Parts, settings::Problems>
     prepare(const settings::PluginSettings& settings, const std::vector<std::string>& folders,
             const std::vector<Plugin>& others) const;
-    tl::expected<Plugin, settings::Problems>
+    std::expected<Plugin, settings::Problems>
     create(Instance::Parts parts, std::shared_ptr<TimerStoreSlot> timer_store) const;
     /// Adds one plugin to `next`, the list that reload() is building.
     settings::Problems stage(Instance::Parts parts, std::vector<Plugin>& next,

@@ -24,7 +24,7 @@ constexpr std::uint64_t kMostSections = 4096;
 constexpr std::uint64_t kMostSegments = 512;
 constexpr std::uint64_t kMostNameBytes = 1 << 20;
 
-tl::unexpected<Error> reject_file(std::string_view why) {
+std::unexpected<Error> reject_file(std::string_view why) {
     return fail(Errc::unsupported, why);
 }
 

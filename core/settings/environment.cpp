@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <array>
+#include <ranges>
 
 namespace queen::settings {
 namespace {
@@ -92,8 +93,7 @@ Environment without_service_links(const Environment& env, std::vector<std::strin
 
 void check_other_variables(const Environment& env, std::vector<std::string>& warnings) {
     check_connection_variables(env, warnings);
-    for (const auto& entry : env) {
-        const std::string& name = entry.first; // clang 14 cannot capture a structured binding
+    for (const std::string& name : std::views::keys(env)) {
         const bool of_plugins =
             std::any_of(kOfPlugins.begin(), kOfPlugins.end(),
                         [&](const OfPlugins& variable) { return variable.name == name; });

@@ -228,7 +228,8 @@ std::vector<Effective> effective_of(const Layers& layers) {
 }
 
 /// @param in_file auth.enabled before the environment was read
-tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env, const Held& in_file) {
+std::expected<Loaded, Problems> finish(Layers& layers, const Environment& env,
+                                       const Held& in_file) {
     check_order(layers, "limits.uri", "limits.head");
     check_order(layers, "limits.body", "limits.bodies_in_flight");
     check_order(layers, "pop.backoff_initial", "pop.backoff_max");
@@ -242,7 +243,7 @@ tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env, co
     resolve_folders(layers);
     resolve_candidate_sources(layers);
     if (!layers.problems().empty()) {
-        return tl::unexpected(std::move(layers.problems()));
+        return std::unexpected(std::move(layers.problems()));
     }
     Loaded loaded;
     loaded.effective = effective_of(layers);
@@ -255,9 +256,9 @@ tl::expected<Loaded, Problems> finish(Layers& layers, const Environment& env, co
     return loaded;
 }
 
-tl::expected<Loaded, Problems> load_layers(const std::optional<std::string>& name,
-                                           const std::string& yaml, const Environment& env,
-                                           const std::map<std::string, std::string>& overrides) {
+std::expected<Loaded, Problems> load_layers(const std::optional<std::string>& name,
+                                            const std::string& yaml, const Environment& env,
+                                            const std::map<std::string, std::string>& overrides) {
     Layers layers;
     const bool blank_file = name && !layers.add_file(*name, yaml, folder_of(*name));
     const Held in_file = layers.held("auth.enabled");
@@ -277,21 +278,21 @@ tl::expected<Loaded, Problems> load_layers(const std::optional<std::string>& nam
 
 } // namespace
 
-tl::expected<Loaded, Problems> load(const std::optional<std::string>& file, const Environment& env,
-                                    const std::map<std::string, std::string>& overrides) {
+std::expected<Loaded, Problems> load(const std::optional<std::string>& file, const Environment& env,
+                                     const std::map<std::string, std::string>& overrides) {
     if (!file) {
         return load_layers(std::nullopt, {}, env, overrides);
     }
     const auto bytes = read_input(*file, kLargestFile);
     if (!bytes) {
-        return tl::unexpected(Problems{*file + ": " + bytes.error().message});
+        return std::unexpected(Problems{*file + ": " + bytes.error().message});
     }
     return load_layers(*file, *bytes, env, overrides);
 }
 
-tl::expected<Loaded, Problems> load_text(const std::string& name, const std::string& yaml,
-                                         const Environment& env,
-                                         const std::map<std::string, std::string>& overrides) {
+std::expected<Loaded, Problems> load_text(const std::string& name, const std::string& yaml,
+                                          const Environment& env,
+                                          const std::map<std::string, std::string>& overrides) {
     return load_layers(name, yaml, env, overrides);
 }
 

@@ -258,12 +258,12 @@ Environment process_environment();
 /// none quotes a secret.
 /// @param overrides the command line, as a map from option name to text; it also accepts `port` for
 /// the port of `listen`, and `database` for database.url
-tl::expected<Loaded, Problems> load(const std::optional<std::string>& file, const Environment& env,
-                                    const std::map<std::string, std::string>& overrides);
+std::expected<Loaded, Problems> load(const std::optional<std::string>& file, const Environment& env,
+                                     const std::map<std::string, std::string>& overrides);
 /// Like load(), but takes the content of the file. Messages use `name` as the file name.
-tl::expected<Loaded, Problems> load_text(const std::string& name, const std::string& yaml,
-                                         const Environment& env,
-                                         const std::map<std::string, std::string>& overrides);
+std::expected<Loaded, Problems> load_text(const std::string& name, const std::string& yaml,
+                                          const Environment& env,
+                                          const std::map<std::string, std::string>& overrides);
 
 /// The JSON Schema of the configuration file, generated from the option table.
 std::string json_schema();

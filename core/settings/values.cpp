@@ -96,7 +96,7 @@ std::string shown(std::string_view text) {
 }
 
 Result<std::chrono::nanoseconds> parse_duration(std::string_view text) {
-    return with_unit(text, kTimeUnits, kTimeExample).map([](std::int64_t value) {
+    return with_unit(text, kTimeUnits, kTimeExample).transform([](std::int64_t value) {
         return std::chrono::nanoseconds(value);
     });
 }

@@ -26,7 +26,7 @@ constexpr const char* kSpoolExtension = ".spool";
 constexpr const char* kDamagedExtension = ".damaged";
 constexpr const char* kFailedDirectory = "failed";
 
-tl::unexpected<Error> io_error(const char* action, const fs::path& path, int number = errno) {
+std::unexpected<Error> io_error(const char* action, const fs::path& path, int number = errno) {
     const Errc code = number == ENOSPC || number == EDQUOT ? Errc::overloaded
                       : number == ENOENT                   ? Errc::not_found
                                                            : Errc::internal;

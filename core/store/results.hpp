@@ -196,7 +196,7 @@ Result<R> read_result(const Result<Rows>& returned) {
         if (auto status = reader.status(); !status) {
             return fail(std::move(status.error()));
         }
-        return Result<R>(tl::in_place, std::move(result));
+        return Result<R>(std::in_place, std::move(result));
     }
 }
 

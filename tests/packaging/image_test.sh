@@ -9,8 +9,8 @@ if ! unshare --net --mount --pid --fork true 2>/dev/null; then
     echo "skipped: needs root and permission to create namespaces"
     exit 77
 fi
+command -v micromamba >/dev/null || { echo "skipped: micromamba is missing" && exit 77; }
 if [[ ! -x $work/bin/docker-compose ]]; then
-    command -v micromamba >/dev/null || { echo "skipped: micromamba is missing" && exit 77; }
     micromamba create -y -q -p "$work" --override-channels -c conda-forge docker-compose
 fi
 scratch=$(mktemp -d)
@@ -32,13 +32,17 @@ mmdebstrap --variant=apt --mode=unshare \
 base=$("${buildah[@]}" from scratch)
 "${buildah[@]}" add --quiet "$base" "$scratch/base.tar" /
 "${buildah[@]}" commit --quiet --rm "$base" localhost/base
+micromamba=$("${buildah[@]}" from scratch)
+"${buildah[@]}" add --quiet "$micromamba" "$(command -v micromamba)" /bin/micromamba
+"${buildah[@]}" commit --quiet --rm "$micromamba" localhost/micromamba
 
 # The build on this machine has filled both caches.
 caches=(--volume "$(npm config get cache):/root/.npm" --volume "$(ccache --get-config cache_dir):/root/.cache/ccache")
 for service in broker worker; do
     IFS=$'\t' read -r context file target < <(
         jq -r ".services.$service.build | [.context, .dockerfile, .target] | @tsv" "$scratch/compose.json")
-    "${buildah[@]}" build --pull-never --build-arg BASE=localhost/base "${caches[@]}" "$@" \
+    "${buildah[@]}" build --pull-never --build-arg BASE=localhost/base \
+        --build-arg MICROMAMBA=localhost/micromamba "${caches[@]}" "$@" \
         --tag "localhost/$service" --file "$context/$file" --target "$target" "$context"
     "${buildah[@]}" from --pull-never --add-host postgres:127.0.0.1 --add-host broker:127.0.0.1 \
         --name "$service" "localhost/$service"

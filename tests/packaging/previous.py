@@ -34,7 +34,8 @@ def broker():
     with (source / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # several tests may ask at once
         export(source)  # the files keep the commit's time, so a second build has nothing to do
-        for command in (["--preset", "release", "-DQUEEN_BUILD_TESTS=OFF"],
+        for command in (["--preset", "release", "-DQUEEN_BUILD_TESTS=OFF",
+                         "-DCMAKE_C_COMPILER=gcc-12", "-DCMAKE_CXX_COMPILER=g++-12"],
                         ["--build", "--preset", "release", "--parallel", str(os.cpu_count()),
                          "--target", "queend", "shipped_plugins"]):
             subprocess.run(["cmake", *command], cwd=source, check=True)

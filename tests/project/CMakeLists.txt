@@ -21,8 +21,8 @@ add_test(NAME project.format_sees_a_fault
   COMMAND "${PROJECT_SOURCE_DIR}/tools/format" --check "${CMAKE_CURRENT_SOURCE_DIR}/fixtures/badly_formatted.cxx")
 set_tests_properties(project.format_sees_a_fault PROPERTIES PASS_REGULAR_EXPRESSION "clang-format-violations")
 add_test(NAME project.tidy_sees_a_fault
-  COMMAND clang-tidy --quiet "--config-file=${PROJECT_SOURCE_DIR}/.clang-tidy"
-          "${CMAKE_CURRENT_SOURCE_DIR}/fixtures/use_after_move.cxx" -- -std=c++20)
+  COMMAND clang-tidy-22 --quiet "--config-file=${PROJECT_SOURCE_DIR}/.clang-tidy"
+          "${CMAKE_CURRENT_SOURCE_DIR}/fixtures/use_after_move.cxx" -- -std=c++23)
 set_tests_properties(project.tidy_sees_a_fault PROPERTIES
   PASS_REGULAR_EXPRESSION "error: 'buffer' used after it was moved.*bugprone-use-after-move")
 add_test(NAME project.scripts_install_what_is_missing

@@ -11,8 +11,9 @@ from unittest import mock
 
 ROOT = Path(__file__).resolve().parents[2]
 PROJECT = f"""
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(small CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 include("{ROOT}/cmake/QueenUnity.cmake")
 include_directories(core core/include)
 add_library(small core/first.cpp core/second.cpp core/own_flags.cpp tests/user.cpp tests/exempt.cpp)
@@ -74,7 +75,7 @@ class Tidy(Checkout):
                   "tools/tidy_run.py", "tools/tidy_units.py")
         cache = self.enterContext(tempfile.TemporaryDirectory())
         self.enterContext(mock.patch.dict(os.environ, XDG_CACHE_HOME=cache))
-        self.append("tools/lib.sh", "offers_package() { false; }\n")  # install nothing
+        self.append("tools/lib.sh", "ensure_packages() { :; }\n")  # install nothing
         self.append("tools/tidy-exempt.txt", "tests/exempt.cpp\n")
         self.append("CMakeLists.txt", PROJECT)
         for name, text in SOURCES.items():

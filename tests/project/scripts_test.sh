@@ -111,6 +111,19 @@ check "otherwise its check is skipped by name" grep -q 'skipped the_test, .* cla
 optional true clang-format-14
 check "CI skips nothing" grep -q 'install .* clang-format-14$' "$scratch/apt"
 
+require() { bash -c 'source "$1/tools/lib.sh" && require_version Tool 4.4 tool' _ "$root" 2>"$scratch/err"; }
+for version in 4.4.0 4.10.1 26.1; do
+    stand_in tool <<<"echo tool version $version"
+    check "version $version is new enough" require
+done
+stand_in tool <<<'echo v3.25.1'
+if require; then refused=0; else refused=1; fi
+check "an older version ends the script" test "$refused" -eq 1
+check "with both versions" grep -q 'needs Tool 4.4 or later, but tool is 3.25.1' "$scratch/err"
+rm "$scratch/bin/tool"
+require || true
+check "a missing program is named" grep -q 'but tool is missing' "$scratch/err"
+
 # Who is not root goes through sudo.
 stand_in id <<'STUB'
 echo 1000

@@ -7,7 +7,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 PROJECT = rf"""
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(small NONE)
 include("{ROOT}/cmake/QueenBrokenCopy.cmake")
 queen_broken_copy(mutant SOURCE code.cpp FROM "\nf(a[b[0]], \"\${{x}}\\n\"); g();" TO "")

@@ -10,7 +10,7 @@
 namespace queen::ctl {
 namespace {
 
-tl::unexpected<Error> usage(std::string_view message) {
+std::unexpected<Error> usage(std::string_view message) {
     return fail(Errc::invalid_argument, message);
 }
 
@@ -132,7 +132,7 @@ Result<std::optional<std::chrono::nanoseconds>> Arguments::duration(std::string_
 
 Result<std::optional<std::chrono::milliseconds>>
 Arguments::milliseconds(std::string_view name) const {
-    return duration(name).map([](const std::optional<std::chrono::nanoseconds>& time) {
+    return duration(name).transform([](const std::optional<std::chrono::nanoseconds>& time) {
         return time ? std::optional(std::chrono::ceil<std::chrono::milliseconds>(*time))
                     : std::nullopt;
     });

@@ -99,7 +99,7 @@ Result<std::optional<CsvReader::Row>> CsvReader::feed(std::int64_t line, std::st
         return std::nullopt;
     }
     if (header_.empty()) {
-        return read_header().map([] { return std::optional<Row>(); });
+        return read_header().transform([] { return std::optional<Row>(); });
     }
     return read_row();
 }
@@ -181,7 +181,7 @@ Result<std::optional<CsvReader::Row>> CsvReader::read_row() {
     return Row{record_line_, std::move(object)};
 }
 
-tl::unexpected<Error> CsvReader::stop(const std::string& problem) const {
+std::unexpected<Error> CsvReader::stop(const std::string& problem) const {
     return fail(Errc::invalid_argument,
                 "stopped at line " + std::to_string(record_line_) + ": " + problem);
 }

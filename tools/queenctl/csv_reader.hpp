@@ -39,7 +39,7 @@ private:
     bool parse(std::string_view text);
     Result<void> read_header();
     Result<std::optional<Row>> read_row();
-    tl::unexpected<Error> stop(const std::string& problem) const;
+    std::unexpected<Error> stop(const std::string& problem) const;
 
     csv_parser parser_{};
     std::optional<char> delimiter_;

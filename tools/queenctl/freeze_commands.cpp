@@ -60,7 +60,7 @@ Result<Exit> freeze(Session& session) {
 Result<Exit> unfreeze(Session& session) {
     return session.arguments.expect(0, 0, "")
         .and_then([&] { return ask(session, "DELETE", kFreezePath); })
-        .map([&](const Reply& /*reply*/) {
+        .transform([&](const Reply& /*reply*/) {
             if (!session.json()) {
                 session.terminal.out << "the tenant is not frozen\n";
             }

@@ -27,7 +27,7 @@ constexpr std::array kJobRetryOptions{
     kYes};
 
 Result<std::string> job_path(const Session& session) {
-    return session.arguments.expect(2, 2, "QUEUE or ID").map([&] {
+    return session.arguments.expect(2, 2, "QUEUE or ID").transform([&] {
         const auto& words = session.arguments.words();
         return "/api/v1/jobs" + segment(words[0]) + segment(words[1]);
     });
@@ -126,7 +126,7 @@ Result<Exit> change_job(Session& session, const std::string& method, const std::
         .and_then([&](const std::string& path) {
             return ask_quietly(session, method, path + suffix, {}, body);
         })
-        .map([&](const Reply& reply) {
+        .transform([&](const Reply& reply) {
             print_job(session, reply);
             return Exit::ok;
         });
@@ -143,7 +143,7 @@ Result<Exit> post_to_job(Session& session, const char* route) {
         ask(session, "POST",
             "/api/v1/jobs" + segment(words[0]) + segment(words[1]) + route + segment(words[2]), {},
             R"({"value":)" + (json::check(value) ? value : json::quoted(value)) + "}");
-    return reply.map([&](const Reply& sent) {
+    return reply.transform([&](const Reply& sent) {
         const bool stored = sent.document.root()["stored"].boolean() == true;
         if (!session.json()) {
             session.terminal.out

@@ -244,7 +244,7 @@ Result<Exit> remove_waiting(Session& session) {
             return run_removal(session, false);
         });
     }
-    return totals.map([&](const RemovalTotals& counted) {
+    return totals.transform([&](const RemovalTotals& counted) {
         print_removal(session, counted);
         return Exit::ok;
     });

@@ -168,7 +168,7 @@ void print_task_stats(Session& session, json::Value report) {
 
 Result<Exit> show_report(Session& session, const std::string& path, const Query& query,
                          void (*print)(Session&, json::Value)) {
-    return ask(session, "GET", path, query).map([&](const Reply& reply) {
+    return ask(session, "GET", path, query).transform([&](const Reply& reply) {
         if (!session.json()) {
             print(session, reply.document.root());
         }

@@ -21,7 +21,7 @@ constexpr const char* kUnicode = "(*UCP)";
 } // namespace
 
 Result<void> check_line(std::string_view line) {
-    return check_utf8(line).map_error([](Error error) {
+    return check_utf8(line).transform_error([](Error error) {
         error.message += "; name the encoding with --encoding, such as windows-1252 or utf-16le";
         return error;
     });

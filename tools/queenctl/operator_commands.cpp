@@ -181,7 +181,7 @@ Result<Exit> call_limits(Session& session, const std::string& method, const std:
         query.emplace_back("group", session.arguments.text("group"));
     }
     return ask(session, method, limited_queue_path(session) + rest, query, body)
-        .map([&](const Reply& reply) {
+        .transform([&](const Reply& reply) {
             if (!session.json()) {
                 print_limits(session.terminal.out, reply.document.root());
             }
@@ -203,7 +203,7 @@ Result<Exit> change_schedule(Session& session, const std::string& action, std::s
             return ask(session, "POST",
                        "/api/v1/schedules" + segment(words[0]) + "/" + action + segment(words[1]));
         })
-        .map([&](const Reply&) {
+        .transform([&](const Reply&) {
             if (!session.json()) {
                 session.terminal.out << done << "\n";
             }
@@ -290,7 +290,7 @@ Result<Exit> limits(Session& session) {
 Result<Exit> top_keys(Session& session) {
     return session.arguments.expect(1, 1, "QUEUE")
         .and_then([&] { return ask(session, "GET", limited_queue_path(session) + "/top-keys"); })
-        .map([&](const Reply& reply) {
+        .transform([&](const Reply& reply) {
             if (!session.json()) {
                 print_top_keys(session.terminal, reply.document.root());
             }

@@ -63,7 +63,7 @@ constexpr std::array kLanguages{
     Language{"c", ".c", "C", "{prefix: urgent-}"},
 };
 
-constexpr const char* kBuild = R"(cmake_minimum_required(VERSION 3.25)
+constexpr const char* kBuild = R"(cmake_minimum_required(VERSION 4.4)
 set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Unoptimized plugins can exceed the CPU budget")
 project(@NAME@ VERSION 1.0.0 LANGUAGES @LANGUAGE@)
 

@@ -86,7 +86,7 @@ Result<Exit> show_selected(Session& session, const std::string& path,
         query.emplace_back("after", page->document.root()["next"].string());
         page = ask_quietly(session, "GET", path, query);
     }
-    return page.map([&](const Reply& reply) {
+    return page.transform([&](const Reply& reply) {
         const json::Value root = reply.document.root();
         if (session.json()) {
             session.terminal.out << reply.body << "\n";

@@ -133,7 +133,7 @@ Result<Exit> why(Session& session) {
     const auto& words = session.arguments.words();
     const std::string queue = words.empty() ? "" : "/queues" + segment(words[0]);
     return ask(session, "GET", "/api/v1/resources" + queue + "/conditions")
-        .map([&](const Reply& reply) {
+        .transform([&](const Reply& reply) {
             if (!session.json()) {
                 (words.empty() ? print_all_queues : print_one_queue)(session.terminal,
                                                                      reply.document.root());

@@ -59,7 +59,7 @@ Result<void> run_initdb(const std::string& bin, const std::string& directory,
     const auto finished = run(std::move(command));
     unlink(passwd.c_str());
     if (!finished || finished->succeeded()) {
-        return finished.map([](const auto&) {});
+        return finished.transform([](const auto&) {});
     }
     std::string reason = reason_of(*finished);
     if (anonymous && finished->output.find("libnss_wrapper.so") != std::string::npos) {
@@ -91,7 +91,7 @@ Result<bool> include_broker_settings(const std::string& cluster, const Account& 
     text += "\n# The broker rewrites queen.conf at startup. Put overrides in local.conf.\n";
     text += has_ours ? "" : "include 'queen.conf'\n";
     text += "include_if_exists 'local.conf'\n";
-    return replace_file(path, text, account).map([] { return true; });
+    return replace_file(path, text, account).transform([] { return true; });
 }
 
 void revoke_group_access(const std::string& directory, const Account& account) {

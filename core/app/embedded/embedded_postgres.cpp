@@ -63,7 +63,7 @@ Result<ServerPackage> server_for(const std::string& data, const std::string& ser
             cluster +
                 " exists but is not a PostgreSQL cluster; move it or use another data directory");
     }
-    return find_server(server_root, major).map_error([&](Error error) {
+    return find_server(server_root, major).transform_error([&](Error error) {
         error.message = "data directory " + data + ": " + error.message;
         return error;
     });
@@ -77,7 +77,7 @@ Result<void> EmbeddedPostgres::check(const Options& options) {
         error == std::errc::permission_denied) {
         return {};
     }
-    return server_for(options.data_directory, options.server_root).map([](const auto&) {});
+    return server_for(options.data_directory, options.server_root).transform([](const auto&) {});
 }
 
 Result<std::unique_ptr<EmbeddedPostgres>> EmbeddedPostgres::start(Options options) {

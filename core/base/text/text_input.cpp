@@ -35,7 +35,7 @@ bool is_too_short(std::string_view start) {
            std::ranges::any_of(kMarks, continues, [](const auto& mark) { return mark.first; });
 }
 
-tl::unexpected<Error> unreadable(const std::string& reason) {
+std::unexpected<Error> unreadable(const std::string& reason) {
     return fail(Errc::invalid_argument, "cannot be read: " + reason);
 }
 

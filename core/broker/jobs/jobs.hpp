@@ -19,7 +19,7 @@ struct JobName {
     std::string_view tenant, queue, id;
 };
 
-inline tl::unexpected<Error> no_such_job() {
+inline std::unexpected<Error> no_such_job() {
     return fail(Errc::not_found, "Job not found");
 }
 

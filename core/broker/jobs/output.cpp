@@ -57,7 +57,7 @@ std::vector<OutputPage> to_output_pages(Engine& engine, std::string_view tenant,
             page.has_more = row.state == "more";
             page.has_ended = row.state == "ended";
             if (row.state == "unknown") {
-                page.error = no_such_job().value();
+                page.error = no_such_job().error();
             }
             pages.push_back(std::exchange(page, {}));
             continue;

@@ -19,7 +19,7 @@ namespace queen::broker {
         engine.events.add({std::string(job.tenant), std::string(job.queue),
                            metrics::QueueEvent::Kind::undecryptable});
     }
-    return clear.map([&value](std::string_view json) { value = json; });
+    return clear.transform([&value](std::string_view json) { value = json; });
 }
 
 } // namespace queen::broker

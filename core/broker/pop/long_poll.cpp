@@ -76,7 +76,7 @@ Task<Result<LongPoll::End>> LongPoll::run(WaitScope scope, std::optional<SteadyT
             break;
         }
         if (!deadline && !outcome.hold_until) {
-            co_return polled.map([](const PollOutcome&) { return End::empty; });
+            co_return polled.transform([](const PollOutcome&) { return End::empty; });
         }
         if (parking.closed() || (deadline && clock.now() >= *deadline)) {
             if (!polled) {

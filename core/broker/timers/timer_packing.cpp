@@ -38,7 +38,7 @@ Result<std::string> frame_of(ClaimedTimer& row, const Cipher* cipher) {
                                 .producer_sub = producer,
                                 .payload = payload,
                                 .encrypted = row.encrypted})
-        .map([&] { return std::move(frame); });
+        .transform([&] { return std::move(frame); });
 }
 
 } // namespace

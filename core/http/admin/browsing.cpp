@@ -35,7 +35,7 @@ Result<std::optional<broker::Recipients>> read_recipients(BodyValue to_group) {
     }
     if (to_group.is(json::Kind::string)) {
         std::string name = to_group.text();
-        return check_name("toGroup", name).map([&] {
+        return check_name("toGroup", name).transform([&] {
             return std::optional(broker::Recipients{.named = std::move(name)});
         });
     }

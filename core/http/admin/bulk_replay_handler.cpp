@@ -39,7 +39,7 @@ Result<void> read_field(std::string_view name, BodyValue value, DeadLetterPage& 
         return read_ids(value, page.ids);
     }
     if (name == "limit") {
-        return read_command_limit(value).map([&](std::int32_t limit) { page.limit = limit; });
+        return read_command_limit(value).transform([&](std::int32_t limit) { page.limit = limit; });
     }
     page.after = broker::read_replay_cursor(value.text());
     if (!page.after && value.given()) {
@@ -58,7 +58,7 @@ Result<DeadLetterPage> read_letter_page(std::string_view body, broker::Recipient
         if (recipients == nullptr || !value.given()) {
             return fail(Errc::invalid_argument, "toGroup must not be null, and is for a replay");
         }
-        return read_recipients(value).map(
+        return read_recipients(value).transform(
             [&](std::optional<broker::Recipients> read) { *recipients = std::move(read).value(); });
     };
     auto selection = read_command(body, Selected::dead_letters,

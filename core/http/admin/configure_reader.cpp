@@ -12,13 +12,13 @@ namespace {
 
 using json::Kind;
 using Type = QueueOption::Type;
-using Checked = tl::expected<void, ConfigurationError>;
+using Checked = std::expected<void, ConfigurationError>;
 
-tl::unexpected<ConfigurationError> configuration_error(Error error, std::string_view option = {}) {
-    return tl::unexpected(ConfigurationError{std::move(error), std::string(option)});
+std::unexpected<ConfigurationError> configuration_error(Error error, std::string_view option = {}) {
+    return std::unexpected(ConfigurationError{std::move(error), std::string(option)});
 }
-tl::unexpected<ConfigurationError> configuration_error(std::string message,
-                                                       std::string_view option = {}) {
+std::unexpected<ConfigurationError> configuration_error(std::string message,
+                                                        std::string_view option = {}) {
     return configuration_error(Error{Errc::invalid_argument, std::move(message), {}}, option);
 }
 
@@ -198,7 +198,7 @@ Checked write_declared(std::string& out, BodyValue options, std::string_view nam
     return check_names({}, options)
         .and_then([&] { return write_labels(writer, {}, options, true); })
         .and_then([&] { return write_options(writer, options, true, true, has_key); })
-        .map([&] { writer.end_object(); });
+        .transform([&] { writer.end_object(); });
 }
 
 } // namespace
@@ -220,7 +220,7 @@ Result<std::string> read_queue_option(const QueueOption& option, BodyValue value
     return option.choices.empty() ? read_word(option, value) : read_choice(option, value);
 }
 
-tl::expected<Configuration, ConfigurationError>
+std::expected<Configuration, ConfigurationError>
 read_configuration(std::string_view tenant, std::string_view body, bool merges, bool has_key) {
     if (body.size() > kMaxConfigureBodyBytes) {
         return configuration_error(Error{Errc::too_large,
@@ -231,7 +231,7 @@ read_configuration(std::string_view tenant, std::string_view body, bool merges, 
     }
     const auto root = BodyValue::parse_object(body);
     if (!root) {
-        return tl::unexpected(ConfigurationError{root.error(), {}, true});
+        return std::unexpected(ConfigurationError{root.error(), {}, true});
     }
     BodyObject fields(root, {"queue", "mode", "options"});
     if (!fields["queue"].given()) {
@@ -248,7 +248,7 @@ read_configuration(std::string_view tenant, std::string_view body, bool merges, 
         return configuration_error("options must be an object, got " + shown(nested), "options");
     }
     if (auto known = check_names(*root, nested); !known) {
-        return tl::unexpected(known.error());
+        return std::unexpected(known.error());
     }
     const std::string mode = fields["mode"].given() ? fields["mode"].text()
                              : merges               ? "merge"
@@ -264,7 +264,7 @@ read_configuration(std::string_view tenant, std::string_view body, bool merges, 
                            ? write_declared(read.options_json, nested, "options", has_key)
                            : Checked();
             })
-            .map([&] { return std::move(read); });
+            .transform([&] { return std::move(read); });
     }
     if (mode != "merge" && mode != "replace" && mode != "create") {
         return configuration_error(
@@ -279,7 +279,7 @@ read_configuration(std::string_view tenant, std::string_view body, bool merges, 
     const bool may_decrypt = merge && fields["mode"].given();
     return write_labels(writer, *root, options, merge)
         .and_then([&] { return write_options(writer, options, merge, may_decrypt, has_key); })
-        .map([&] {
+        .transform([&] {
             writer.end_object();
             return std::move(read);
         });

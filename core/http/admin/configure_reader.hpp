@@ -34,7 +34,7 @@ Result<std::string> read_queue_option(const QueueOption& option, BodyValue value
 /// Rejects unknown option names, wrong types and values out of range.
 /// @param merges what a request without `mode` does
 /// @param has_key whether the broker can encrypt
-tl::expected<Configuration, ConfigurationError>
+std::expected<Configuration, ConfigurationError>
 read_configuration(std::string_view tenant, std::string_view body, bool merges, bool has_key);
 
 /// Reads an optional number of milliseconds, from `min` to a year.

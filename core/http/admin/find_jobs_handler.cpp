@@ -38,7 +38,7 @@ Result<JobSearchRequest> read_job_search(Call& call,
             return read_argument_filter(value, request.search.arguments);
         }
         if (name == "limit") {
-            return read_command_limit(value).map([&](auto limit) { request.limit = limit; });
+            return read_command_limit(value).transform([&](auto limit) { request.limit = limit; });
         }
         if (name == "dryRun" || name == "unfinished") {
             bool& option = name == "dryRun" ? request.removal.dry_run : request.removal.unfinished;
@@ -50,12 +50,12 @@ Result<JobSearchRequest> read_job_search(Call& call,
         if (!value.given()) {
             return {};
         }
-        return broker::ScanPlace::of_cursor(value.text()).map([&](broker::ScanPlace place) {
+        return broker::ScanPlace::of_cursor(value.text()).transform([&](broker::ScanPlace place) {
             request.search.after = std::move(place);
         });
     };
     return bad_body(read_command(call.request().body, Selected::payloads, fields, read_other))
-        .map([&](broker::JobSelection selection) {
+        .transform([&](broker::JobSelection selection) {
             request.search.task = std::move(selection.task);
             request.search.state = std::move(selection.state);
             return std::move(request);

@@ -132,7 +132,7 @@ Response post_seek(Call& call) {
     if (!moved && moved.error().code == Errc::not_found) {
         co_return unsuccessful(moved.error());
     }
-    co_return moved.map(std::bind_front(seek_reply, seek));
+    co_return moved.transform(std::bind_front(seek_reply, seek));
 }
 
 /// An unknown group is not an error: no subscription changes.

@@ -30,7 +30,7 @@ Result<BodyValue> parse_group_body(std::string_view body) {
 
 } // namespace
 
-tl::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool one_partition) {
+std::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool one_partition) {
     const auto value = parse_group_body(body);
     BodyObject root(value, {"toEnd", "timestamp", "offset"});
     const bool to_end = root.boolean("toEnd", one_partition && blank(body));
@@ -54,12 +54,12 @@ tl::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool o
         root.reject(not_allowed("timestamp", kTimes, sent).message);
     }
     if (!root.ok()) {
-        return tl::unexpected(GroupBodyError{root.finish().error(), !value});
+        return std::unexpected(GroupBodyError{root.finish().error(), !value});
     }
     return SeekTarget{to, offset, !offset && root["offset"].given()};
 }
 
-tl::expected<WallTime, GroupBodyError> read_subscription(std::string_view body) {
+std::expected<WallTime, GroupBodyError> read_subscription(std::string_view body) {
     const auto value = parse_group_body(body);
     BodyObject root(value, {"subscriptionTimestamp"});
     if (const auto from = parse_time(root["subscriptionTimestamp"].text())) {
@@ -68,7 +68,7 @@ tl::expected<WallTime, GroupBodyError> read_subscription(std::string_view body) 
     root.reject(root["subscriptionTimestamp"].given()
                     ? "subscriptionTimestamp is invalid; allowed: " + std::string(kTimes)
                     : "subscriptionTimestamp is required");
-    return tl::unexpected(GroupBodyError{root.finish().error(), !value});
+    return std::unexpected(GroupBodyError{root.finish().error(), !value});
 }
 
 } // namespace queen::http

@@ -25,9 +25,9 @@ struct GroupBodyError {
 /// Reads the body of a seek, which must have exactly one target: {"toEnd": true} or {"timestamp":
 /// time}. An invalid time is an error.
 /// @param one_partition the target may then be {"offset": n}, and an empty body means the end
-tl::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool one_partition);
+std::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool one_partition);
 
 /// Reads {"subscriptionTimestamp": time}. A missing or invalid time is an error.
-tl::expected<WallTime, GroupBodyError> read_subscription(std::string_view body);
+std::expected<WallTime, GroupBodyError> read_subscription(std::string_view body);
 
 } // namespace queen::http

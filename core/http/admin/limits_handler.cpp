@@ -102,7 +102,7 @@ Response change_and_report(Call& call, broker::LimitChange change) {
     std::optional<std::int32_t> scanned;
     if (change.key) {
         scanned = kScannedKeys;
-        QUEEN_TRY(change.key, check_name("key", *change.key).map([&] { return change.key; }));
+        QUEEN_TRY(change.key, check_name("key", *change.key).transform([&] { return change.key; }));
     }
     QUEEN_CHECK(
         broker::change_limits(call.engine(), call.tenant(), call.parameter("queue"), change));

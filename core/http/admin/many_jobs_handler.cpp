@@ -78,7 +78,8 @@ Result<JobCommand> read_job_command(Call& call, Selected subject,
         }
         command.paged = true;
         if (name == "limit") {
-            return read_command_limit(value).map([&](auto limit) { command.page.limit = limit; });
+            return read_command_limit(value).transform(
+                [&](auto limit) { command.page.limit = limit; });
         }
         if (value.given()) {
             command.page.after = value.text();
@@ -86,7 +87,7 @@ Result<JobCommand> read_job_command(Call& call, Selected subject,
         return {};
     };
     return bad_body(read_command(call.request().body, subject, others, read_other))
-        .map([&](broker::JobSelection selection) {
+        .transform([&](broker::JobSelection selection) {
             command.page.selection = std::move(selection);
             return std::move(command);
         });

@@ -124,7 +124,7 @@ Result<std::vector<OutputWrite>> read_output_writes(std::string_view body) {
         root.reject("items is required");
     }
     root.each("items", kMaxOutputItems, [&](BodyValue item) {
-        return read_output_write(item, worker).map([&](OutputWrite write) {
+        return read_output_write(item, worker).transform([&](OutputWrite write) {
             writes.push_back(std::move(write));
         });
     });

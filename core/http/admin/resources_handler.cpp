@@ -269,7 +269,7 @@ Result<PartitionPage> read_partition_page(const Query& query) {
     if (after->value_or("").empty()) {
         return PartitionPage{std::nullopt, *limit};
     }
-    return read_label("after", **after).map([&limit](std::string name) {
+    return read_label("after", **after).transform([&limit](std::string name) {
         return PartitionPage{std::move(name), *limit};
     });
 }

@@ -47,7 +47,7 @@ Result<void> set_filter(JobSelection& selection, std::string_view name, std::str
         "scheduled", "suspended", "waiting",   "running", "retrying",
         "completed", "dead",      "cancelled", "removed", "finished"};
     if (name == "from" || name == "to") {
-        return read_time_limit(name, text).map([&](WallTime time) {
+        return read_time_limit(name, text).transform([&](WallTime time) {
             (name == "from" ? selection.from_at : selection.to_at) = time;
         });
     }

@@ -48,7 +48,7 @@ std::vector<Entry> read_entries(BodyObject& body, std::size_t max_entries,
         if (entries.size() == max_entries) {
             body.reject("too many entries: the limit is " + std::to_string(max_entries));
         }
-        return read(element).map([&](Entry entry) { entries.push_back(std::move(entry)); });
+        return read(element).transform([&](Entry entry) { entries.push_back(std::move(entry)); });
     });
     return entries;
 }

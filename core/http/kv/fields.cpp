@@ -72,15 +72,15 @@ std::size_t read_op_name(BodyObject& fields, std::span<const std::string_view> n
 Validated<BodyValue> find_operations(std::string_view body, std::size_t max) {
     const auto root = BodyValue::parse(body);
     if (!root) {
-        return tl::unexpected(Rejection{"bad_body", "invalid JSON: " + root.error().message});
+        return std::unexpected(Rejection{"bad_body", "invalid JSON: " + root.error().message});
     }
     const BodyValue list = root->is(json::Kind::object) ? (*root)["operations"] : *root;
     if (root->has_more_children_than(max) || list.has_more_children_than(max)) {
-        return tl::unexpected(Rejection{"too_many_ops", "operations has more than " +
-                                                            std::to_string(max) + " elements"});
+        return std::unexpected(Rejection{"too_many_ops", "operations has more than " +
+                                                             std::to_string(max) + " elements"});
     }
     if (!list.is(json::Kind::array)) {
-        return tl::unexpected(
+        return std::unexpected(
             Rejection{"bad_body", "the body must be an array or have an operations array"});
     }
     return list;

@@ -21,7 +21,7 @@ struct Rejection {
 };
 
 template <class T>
-using Validated = tl::expected<T, Rejection>;
+using Validated = std::expected<T, Rejection>;
 
 /// The members of a request or of an operation, with the checks that apply to all of them.
 /// @param reason is reported if the value is not a JSON object
@@ -39,7 +39,7 @@ std::size_t read_op_name(BodyObject& fields, std::span<const std::string_view> n
 template <class T>
 Validated<T> finish(const BodyObject& fields, T value) {
     if (!fields.ok()) {
-        return tl::unexpected(Rejection{fields.reason(), fields.finish().error().message});
+        return std::unexpected(Rejection{fields.reason(), fields.finish().error().message});
     }
     return value;
 }
@@ -52,7 +52,7 @@ template <class Op, class Read>
 Validated<std::vector<Op>> read_operations(std::string_view body, std::size_t max, Read read) {
     const auto elements = find_operations(body, max);
     if (!elements) {
-        return tl::unexpected(elements.error());
+        return std::unexpected(elements.error());
     }
     std::vector<Op> ops;
     for (const auto& element : *elements) {
@@ -60,7 +60,7 @@ Validated<std::vector<Op>> read_operations(std::string_view body, std::size_t ma
         auto op = finish(fields, read(fields));
         if (!op) {
             const auto& [reason, detail] = op.error();
-            return tl::unexpected(
+            return std::unexpected(
                 Rejection{reason, "operation " + std::to_string(element.index) + ": " + detail});
         }
         ops.push_back(std::move(*op));

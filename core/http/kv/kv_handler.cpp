@@ -121,11 +121,11 @@ Response run(Call& call, Validated<std::vector<KvOp>> ops, Render render) {
 
 Validated<std::vector<KvOp>> read_single(Call& call, KvOp::Kind kind) {
     if (!call.request().query.empty()) {
-        return tl::unexpected(
+        return std::unexpected(
             Rejection{"no_query_string", "this route does not accept a query string"});
     }
     return read_single_op(kind, call.parameter("ns"), call.parameter("key"), call.request().body)
-        .map([](const KvOp& op) { return std::vector{op}; });
+        .transform([](const KvOp& op) { return std::vector{op}; });
 }
 
 /// Whether a list of entity tags, or `*`, matches a version; 0 stands for a missing key.

@@ -40,7 +40,7 @@ std::string cut_between_characters(std::string text, std::size_t max_bytes) {
 
 Result<broker::JobName> job_in_path(const Call& call) {
     const broker::JobName job{call.tenant(), call.parameter("queue"), call.parameter("jobId")};
-    return check_name("jobId", job.id).map([&job] { return job; });
+    return check_name("jobId", job.id).transform([&job] { return job; });
 }
 
 Task<Result<broker::JobName>> relayed_job_in_path(const Call& call) {

@@ -243,7 +243,7 @@ Result<broker::PopRequest> read_next_pop(BodyValue next, std::string_view tenant
             return read_pop({shape, tenant, queue, partition}, Query(std::move(parameters)),
                             settings);
         })
-        .map_error([](Error error) {
+        .transform_error([](Error error) {
             error.message.insert(0, "next: ");
             return error;
         });

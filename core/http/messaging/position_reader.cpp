@@ -51,7 +51,7 @@ std::vector<broker::PositionOp> read_position_ops(std::string_view tenant, BodyO
     std::vector<broker::PositionOp> ops;
     std::set<std::pair<std::string, std::string>> scopes;
     root.each("positions", kMaxPositionOps, [&](BodyValue element) {
-        return read_position_op(tenant, element).map([&](broker::PositionOp op) {
+        return read_position_op(tenant, element).transform([&](broker::PositionOp op) {
             scopes.emplace(op.queue, op.group);
             ops.push_back(std::move(op));
         });

@@ -338,21 +338,21 @@ Result<void> check_timer_key(std::string_view key) {
     return check_name("timerKey", key);
 }
 
-tl::expected<std::vector<TimerOp>, TimerRefusal>
+std::expected<std::vector<TimerOp>, TimerRefusal>
 read_timer_ops(std::string_view tenant, BodyValue array, const settings::TimerSettings& limits,
                RequestCheck* check) {
     std::vector<TimerOp> ops;
     std::set<std::pair<std::string, std::string>> keys;
     for (const auto& element : array) {
         if (!element.value.is(json::Kind::object)) {
-            return tl::unexpected(
+            return std::unexpected(
                 op_refusal(element.index, {}, {Errc::invalid_argument, "is not an object", {}}));
         }
         if (element.index >= static_cast<std::size_t>(limits.max_ops)) {
-            return tl::unexpected(TimerRefusal{.reason = "timers_too_many_ops",
-                                               .detail = "more than " +
-                                                         std::to_string(limits.max_ops) +
-                                                         " operations in one request"});
+            return std::unexpected(TimerRefusal{.reason = "timers_too_many_ops",
+                                                .detail = "more than " +
+                                                          std::to_string(limits.max_ops) +
+                                                          " operations in one request"});
         }
         JobOptionReader options(check);
         BodyObject fields(element.value,
@@ -374,31 +374,31 @@ read_timer_ops(std::string_view tenant, BodyValue array, const settings::TimerSe
                              "another operation in this request has the same queue and timerKey");
         }
         if (!fields.ok()) {
-            return tl::unexpected(
+            return std::unexpected(
                 op_refusal(element.index, fields.reason(), fields.finish().error()));
         }
     }
     return ops;
 }
 
-tl::expected<std::vector<TimerOp>, TimerRefusal> read_timers(std::string_view tenant,
-                                                             std::string_view body,
-                                                             const settings::TimerSettings& limits,
-                                                             RequestCheck* check) {
+std::expected<std::vector<TimerOp>, TimerRefusal> read_timers(std::string_view tenant,
+                                                              std::string_view body,
+                                                              const settings::TimerSettings& limits,
+                                                              RequestCheck* check) {
     const auto root = BodyValue::parse(body);
     if (!root) {
-        return tl::unexpected(bad_body(root.error().message));
+        return std::unexpected(bad_body(root.error().message));
     }
     if (root->is(json::Kind::array)) {
         return read_timer_ops(tenant, *root, limits, check);
     }
-    tl::expected<std::vector<TimerOp>, TimerRefusal> ops = tl::unexpected(
+    std::expected<std::vector<TimerOp>, TimerRefusal> ops = std::unexpected(
         bad_body("the body must be an array of operations or an object with an operations array"));
     for (const auto& member : *root) {
         if (member.name == "operations") { // if it is repeated, each must be valid
             ops = member.value.is(json::Kind::array)
                       ? read_timer_ops(tenant, member.value, limits, check)
-                      : tl::unexpected(bad_body("operations is not an array"));
+                      : std::unexpected(bad_body("operations is not an array"));
             if (!ops) {
                 break;
             }

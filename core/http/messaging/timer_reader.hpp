@@ -7,8 +7,7 @@
 #include "metrics/activity.hpp"
 #include "settings/settings.hpp"
 
-#include <tl/expected.hpp>
-
+#include <expected>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,12 +32,12 @@ TimerRefusal timer_refusal(const Error& error);
 TimerRefusal timer_name_refusal(const Error& error, const std::string& where = {});
 
 /// An array of timer operations, from either route.
-tl::expected<std::vector<broker::TimerOp>, TimerRefusal>
+std::expected<std::vector<broker::TimerOp>, TimerRefusal>
 read_timer_ops(std::string_view tenant, BodyValue array, const settings::TimerSettings& limits,
                RequestCheck* check = nullptr);
 
 /// The body of POST /api/v1/timers: an array of ops, or an object with one as `operations`.
-tl::expected<std::vector<broker::TimerOp>, TimerRefusal>
+std::expected<std::vector<broker::TimerOp>, TimerRefusal>
 read_timers(std::string_view tenant, std::string_view body, const settings::TimerSettings& limits,
             RequestCheck* check = nullptr);
 

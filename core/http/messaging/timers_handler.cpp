@@ -109,8 +109,9 @@ Response change_timers(Call& call) {
 Result<std::string> read_txn(const Query& query) {
     return query.text("txn").and_then([](std::optional<std::string_view> given) {
         const std::string txn(given.value_or(""));
-        return txn.empty() ? txn
-                           : check_transaction_id("txn", txn).map([&] { return std::string(txn); });
+        return txn.empty()
+                   ? txn
+                   : check_transaction_id("txn", txn).transform([&] { return std::string(txn); });
     });
 }
 
@@ -177,9 +178,9 @@ Response peek_timer(Call& call) {
     co_return reply;
 }
 
-tl::expected<std::string_view, Reply> read_prefix(const Query& query) {
+std::expected<std::string_view, Reply> read_prefix(const Query& query) {
     const auto invalid = [](std::string reason, std::string detail) {
-        return tl::unexpected(bad_request(std::move(reason), std::move(detail)));
+        return std::unexpected(bad_request(std::move(reason), std::move(detail)));
     };
     for (const char* name : {"after", "limit"}) {
         if (const auto given = query.text(name); !given || *given) {
@@ -221,8 +222,9 @@ std::string cursor_after(const broker::WaitingTimer& timer, bool by_due) {
 }
 
 Result<broker::TimerCursor> read_cursor(const Query& query) {
-    const auto order = query.text("order").map([](auto given) { return given.value_or("key"); });
-    const auto after = query.text("after").map([](auto given) { return given.value_or(""); });
+    const auto order =
+        query.text("order").transform([](auto given) { return given.value_or("key"); });
+    const auto after = query.text("after").transform([](auto given) { return given.value_or(""); });
     if (!order || (*order != "key" && *order != "due")) {
         return fail(Errc::invalid_argument, "order must be key or due");
     }
@@ -260,7 +262,7 @@ Reply page_reply(std::string_view queue, const broker::TimerPage& page, bool by_
 
 Response list_timers(Call& call) {
     const Query& query = call.query();
-    const auto mode = query.text("mode").map([](auto given) { return given.value_or(""); });
+    const auto mode = query.text("mode").transform([](auto given) { return given.value_or(""); });
     if (mode && *mode == "count") {
         QUEEN_RETURN(count_timers(call));
     }

@@ -18,18 +18,18 @@ namespace {
 using json::Kind;
 
 /// Adds the position of an operation, and of one of its items, to an error.
-tl::unexpected<Error> fail_at(std::size_t operation, std::optional<std::size_t> item,
-                              const std::string& message, Errc code = Errc::invalid_argument) {
+std::unexpected<Error> fail_at(std::size_t operation, std::optional<std::size_t> item,
+                               const std::string& message, Errc code = Errc::invalid_argument) {
     return fail(code, "operation " + std::to_string(operation) +
                           (item ? ", item " + std::to_string(*item) : "") + ": " + message);
 }
 
-tl::unexpected<Error> too_many_items() {
+std::unexpected<Error> too_many_items() {
     return fail(Errc::too_large, "more than " + std::to_string(kMaxTransactionItems) +
                                      " messages and acks in one transaction");
 }
 
-tl::unexpected<Error> unknown_type(const std::string& type) {
+std::unexpected<Error> unknown_type(const std::string& type) {
     const bool misplaced = type == "kv" || type == "timer" || type == "timers";
     return fail(Errc::invalid_argument,
                 "segments transaction supports only push and ack operations, got `" + type + "`" +
@@ -182,7 +182,7 @@ Result<std::vector<std::string>> read_required_leases(BodyValue array) {
 
 } // namespace
 
-tl::expected<TransactionBody, TransactionRefusal>
+std::expected<TransactionBody, TransactionRefusal>
 read_transaction(std::string_view tenant, std::shared_ptr<const std::string> body,
                  const settings::TimerSettings& timers, RequestCheck* check) {
     const BodyObject::Names arrays{"operations", "requiredLeases", "kv", "timers", "positions"};
@@ -202,7 +202,7 @@ read_transaction(std::string_view tenant, std::shared_ptr<const std::string> bod
         } else if (name == "timers") {
             auto ops = read_timer_ops(tenant, array, timers, check);
             if (!ops) {
-                return tl::unexpected(TransactionRefusal{
+                return std::unexpected(TransactionRefusal{
                     {Errc::invalid_argument, ops.error().detail, {}}, ops.error()});
             }
             read.request.timers = std::move(*ops);
@@ -218,7 +218,7 @@ read_transaction(std::string_view tenant, std::shared_ptr<const std::string> bod
         root.reject("transaction requires an operations array (or a top-level kv/timers array)");
     }
     if (!root.ok()) {
-        return tl::unexpected(TransactionRefusal{root.finish().error()});
+        return std::unexpected(TransactionRefusal{root.finish().error()});
     }
     return read;
 }

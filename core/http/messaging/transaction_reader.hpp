@@ -3,8 +3,7 @@
 #include "broker/transactions/transaction_request.hpp"
 #include "http/messaging/timer_reader.hpp"
 
-#include <tl/expected.hpp>
-
+#include <expected>
 #include <memory>
 #include <optional>
 #include <string>
@@ -35,7 +34,7 @@ struct TransactionRefusal {
 /// Payloads are slices of `body`, byte for byte; the request keeps
 /// `body` alive.
 /// @errors invalid_argument, name_too_long; too_large
-tl::expected<TransactionBody, TransactionRefusal>
+std::expected<TransactionBody, TransactionRefusal>
 read_transaction(std::string_view tenant, std::shared_ptr<const std::string> body,
                  const settings::TimerSettings& timers, RequestCheck* check = nullptr);
 

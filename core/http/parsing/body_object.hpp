@@ -58,7 +58,7 @@ public:
     Result<void> finish() const { return status_; }
     template <class T>
     Result<T> finish(T value) const {
-        return status_.map([&] { return std::move(value); });
+        return status_.transform([&] { return std::move(value); });
     }
 
 private:

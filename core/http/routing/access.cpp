@@ -113,8 +113,8 @@ Admission Access::admit(const Request& request, const std::vector<std::string>& 
     return {std::move(caller)};
 }
 
-tl::expected<std::string, Reply> Access::tenant_of(const Request& request,
-                                                   const auth::Identity& identity) const {
+std::expected<std::string, Reply> Access::tenant_of(const Request& request,
+                                                    const auth::Identity& identity) const {
     const bool bound = !identity.tenant.empty();
     const auto header = only_header(request, "x-queen-tenant");
     if (header && header->empty()) {
@@ -122,25 +122,25 @@ tl::expected<std::string, Reply> Access::tenant_of(const Request& request,
     }
     const auto id = header ? parse_uuid(*header) : std::nullopt;
     if (!bound && !tenants_ && (!id || to_string(*id) != kDefaultTenant)) {
-        return tl::unexpected<Reply>(error_reply(
+        return std::unexpected<Reply>(error_reply(
             400, "bad_request",
             "x-queen-tenant names another tenant, but tenancy.header is off; remove the client's "
             "tenant to use the default one, or use a token that is bound to the tenant"));
     }
     if (!id) {
-        return tl::unexpected<Reply>(
+        return std::unexpected<Reply>(
             error_reply(400, "bad_request", "invalid x-queen-tenant header (must be a UUID)"));
     }
     std::string tenant = to_string(*id);
     if (bound && tenant != identity.tenant) {
-        return tl::unexpected<Reply>(
+        return std::unexpected<Reply>(
             forbidden("Insufficient permissions: the token is bound to another tenant"));
     }
     return tenant;
 }
 
-tl::expected<auth::Identity, Access::Unidentified> Access::identify(const Request& request) const {
-    using Failure = tl::unexpected<Unidentified>;
+std::expected<auth::Identity, Access::Unidentified> Access::identify(const Request& request) const {
+    using Failure = std::unexpected<Unidentified>;
     const auto field = only_header(request, "authorization");
     if (!field) {
         return Failure(Unidentified{unauthorized(auth::text_of(auth::Refusal::bad_header), true)});

@@ -45,10 +45,10 @@ private:
         bool unknown_key = false;
     };
 
-    tl::expected<auth::Identity, Unidentified> identify(const Request& request) const;
+    std::expected<auth::Identity, Unidentified> identify(const Request& request) const;
     /// A token's tenant takes precedence, and the header may only repeat it.
-    tl::expected<std::string, Reply> tenant_of(const Request& request,
-                                               const auth::Identity& identity) const;
+    std::expected<std::string, Reply> tenant_of(const Request& request,
+                                                const auth::Identity& identity) const;
     bool skipped(const std::vector<std::string>& segments) const;
 
     const auth::Verifier* verifier_;

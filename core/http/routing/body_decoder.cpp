@@ -48,8 +48,8 @@ std::string content_encoding(const Request& request) {
     return encoding;
 }
 
-tl::unexpected<Reply> rejection(std::string message) {
-    return tl::unexpected(
+std::unexpected<Reply> rejection(std::string message) {
+    return std::unexpected(
         error_reply(bad_body(Error{Errc::invalid_argument, std::move(message), {}})));
 }
 
@@ -92,7 +92,7 @@ Result<BodyDecoder::Reservation> BodyDecoder::decompress(std::string& body) cons
     return share;
 }
 
-tl::expected<BodyDecoder::Reservation, Reply> BodyDecoder::decode(Request& request) const {
+std::expected<BodyDecoder::Reservation, Reply> BodyDecoder::decode(Request& request) const {
     Reservation reservation;
     std::string& body = request.body;
     if (body.empty()) {
@@ -105,13 +105,13 @@ tl::expected<BodyDecoder::Reservation, Reply> BodyDecoder::decode(Request& reque
                 error_reply(415, "unsupported_encoding",
                             "Content-Encoding " + encoding + " is not supported; use gzip");
             reply.headers.emplace_back("Accept-Encoding", "gzip");
-            return tl::unexpected(std::move(reply));
+            return std::unexpected(std::move(reply));
         }
         auto decompressed = decompress(body);
         if (!decompressed) {
             const Error& error = decompressed.error();
             return error.code == Errc::invalid_argument ? rejection(error.message)
-                                                        : tl::unexpected(error_reply(error));
+                                                        : std::unexpected(error_reply(error));
         }
         reservation = std::move(*decompressed);
     } else if (body.starts_with(kGzipMagic)) {

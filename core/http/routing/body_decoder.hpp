@@ -20,7 +20,7 @@ public:
         : body_limit_(body_limit), total_limit_(total_limit) {}
 
     /// Replaces the body with its plain form, or returns the error response.
-    tl::expected<Reservation, Reply> decode(Request& request) const;
+    std::expected<Reservation, Reply> decode(Request& request) const;
 
 private:
     Result<Reservation> decompress(std::string& body) const;

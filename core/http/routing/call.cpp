@@ -22,7 +22,7 @@ Result<Reply> report_reply(broker::Report report, std::string_view missing) {
     if (report && !*report) {
         return fail(Errc::not_found, std::string(missing));
     }
-    return report.map(
+    return report.transform(
         [](std::optional<std::string>& json) { return json_reply(std::move(*json)); });
 }
 

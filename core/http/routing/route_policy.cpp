@@ -152,7 +152,7 @@ constexpr RoutePolicy kPolicies[] = {
     {"GET", "/status", nothing},
 };
 
-tl::unexpected<Error> deny_limited(std::string_view reason) {
+std::unexpected<Error> deny_limited(std::string_view reason) {
     return fail(Errc::forbidden, "Insufficient permissions: the token is limited to some queues, " +
                                      std::string(reason));
 }

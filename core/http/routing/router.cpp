@@ -135,7 +135,7 @@ std::optional<Reply> Routes::admit(Call& call, const Route& route, Admission adm
         }
     }
     if (!route.checks_body) {
-        call.check().check_body(call.request().body);
+        (void)call.check().check_body(call.request().body); // the route reports invalid JSON
     }
     if (const auto& rejection = call.check().rejection()) { // ignoring a part of it could do harm
         return error_reply({Errc::invalid_argument, *rejection, {}});

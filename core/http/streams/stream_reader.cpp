@@ -142,7 +142,7 @@ Result<broker::StateFilter> read_state_filter(std::string_view body) {
     filter.query_id = root.uuid("query_id");
     filter.partition_id = root.uuid("partition_id");
     root.each("keys", kMaxElements, [&](BodyValue element) {
-        return read_state_key("key", element).map([&](std::string key) {
+        return read_state_key("key", element).transform([&](std::string key) {
             filter.keys.push_back(std::move(key));
         });
     });

@@ -79,7 +79,7 @@ Response post_trace(Call& call) {
 }
 
 Result<TracePage> read_trace_page(const Call& call) {
-    return read_page(call.query(), kDefaultTraces).map([](const PageQuery& page) {
+    return read_page(call.query(), kDefaultTraces).transform([](const PageQuery& page) {
         return TracePage{page.limit, page.offset};
     });
 }

@@ -87,7 +87,7 @@ Result<std::optional<Uuid>> read_uid(const Query& query) {
         if (!text) {
             return std::nullopt;
         }
-        return read_id("uid", *text).map([](const Uuid& uid) { return std::optional(uid); });
+        return read_id("uid", *text).transform([](const Uuid& uid) { return std::optional(uid); });
     });
 }
 

@@ -137,7 +137,7 @@ Result<StepRequest> read_step_request(BodyValue item) {
         request.kind = fields.boolean("suspend", false) ? "suspend" : op;
         request.attempts = std::min(read_step_count(fields, "priority"), kMaxPriority);
         fields.each("waits", kMaxStepItems, [&](BodyValue value) {
-            return read_step_wait(value).map(
+            return read_step_wait(value).transform(
                 [&](broker::StepWait wait) { request.waits.push_back(std::move(wait)); });
         });
     } else if (op == "continue") {
@@ -165,7 +165,7 @@ Result<std::vector<StepRequest>> read_step_requests(std::string_view body) {
         root.reject("items is required");
     }
     root.each("items", kMaxStepItems, [&](BodyValue item) {
-        return read_step_request(item).map(
+        return read_step_request(item).transform(
             [&](StepRequest request) { requests.push_back(std::move(request)); });
     });
     return root.finish(std::move(requests));

@@ -46,7 +46,7 @@ Response run_batch(Call& call, EntriesHandler handler) {
     Input input(call.input);
     const Entries entries{input.children("Entries", Value::Kind::list), true};
     QUEEN_CHECK(input.status());
-    QUEEN_TRY(const auto ids, read_ids(entries.all));
+    QUEEN_TRY(const auto& ids, read_ids(entries.all));
     QUEEN_TRY(Results results, handler(call, entries));
 
     // SDKs retry a request that fails, but not its entries.

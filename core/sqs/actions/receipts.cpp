@@ -29,7 +29,7 @@ ApiResult<broker::AckItem> read_ack(const Value& entry, const Queue& queue, AckS
                                    "Total VisibilityTimeout for the message is beyond the limit "
                                    "[43200 seconds]."));
     }
-    return input.status().map([&] {
+    return input.status().transform([&] {
         return timeout ? extension_of(*receipt, seconds(*timeout)) : completion_of(*receipt);
     });
 }

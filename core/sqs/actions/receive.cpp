@@ -64,7 +64,7 @@ ApiResult<Options> read_options(const Call& call) {
         options.attempt_key = "received/" + to_string(call.queue->id) + "/" + std::string(*id);
     }
     input.check(call.queue->check_receivable());
-    return input.status().map([&options] { return std::move(options); });
+    return input.status().transform([&options] { return std::move(options); });
 }
 
 broker::PopRequest to_pop(const Call& call, const Options& options) {

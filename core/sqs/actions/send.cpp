@@ -56,7 +56,7 @@ ApiResult<Outgoing> read_entry(const Value& entry, const Queue& queue, bool batc
                       "The queue should either have ContentBasedDeduplication enabled or "
                       "MessageDeduplicationId provided explicitly"});
     }
-    return input.status().map([&out] { return std::move(out); });
+    return input.status().transform([&out] { return std::move(out); });
 }
 
 /// Checks what fails only this entry, and returns the digests of its result.

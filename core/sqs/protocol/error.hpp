@@ -75,7 +75,7 @@ struct ApiError {
 };
 
 template <class T>
-using ApiResult = tl::expected<T, ApiError>;
+using ApiResult = std::expected<T, ApiError>;
 
 /// Lets QUEEN_TRY take an ApiResult.
 template <class T>
@@ -94,10 +94,10 @@ std::string excerpt(std::string_view text);
 
 namespace queen {
 
-inline tl::unexpected<sqs::ApiError> fail(sqs::ApiError error) {
-    return tl::unexpected<sqs::ApiError>(std::move(error));
+inline std::unexpected<sqs::ApiError> fail(sqs::ApiError error) {
+    return std::unexpected<sqs::ApiError>(std::move(error));
 }
-inline tl::unexpected<sqs::ApiError> fail(const sqs::ErrorType& type, std::string message) {
+inline std::unexpected<sqs::ApiError> fail(const sqs::ErrorType& type, std::string message) {
     return fail(sqs::ApiError(type, std::move(message)));
 }
 

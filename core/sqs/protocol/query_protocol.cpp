@@ -248,7 +248,7 @@ ApiResult<Value> read_form(Form form) {
     }
     const Value* action = root.find("Action");
     const std::string name = action != nullptr ? action->text : "";
-    return reshape(root, name).map([&root] { return std::move(root); });
+    return reshape(root, name).transform([&root] { return std::move(root); });
 }
 
 std::string write_xml(std::string_view action, const Value& result, std::string_view request_id) {

@@ -201,7 +201,7 @@ protected:
             bool open() const noexcept override { return true; }
             bool check() override { return true; }
             Result<store::Rows> run(const store::Statement&, const store::Parameters&) override {
-                return tl::unexpected(Error{Errc::transient, "refused", "40P01"});
+                return std::unexpected(Error{Errc::transient, "refused", "40P01"});
             }
             void quarantine() noexcept override {}
             void interrupt() noexcept override {}

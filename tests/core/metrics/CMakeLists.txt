@@ -10,8 +10,6 @@ queen_test(metrics_test LABELS unit
     rates_test.cpp
     "${PROJECT_SOURCE_DIR}/tests/support/exposition.cpp"
   DEPENDS queen::metrics)
-# g++ 12 takes <regex>'s own code for uninitialized under a sanitizer.
-target_compile_options(metrics_test PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 
 queen_property(queue_table_property SOURCES queue_table_property_test.cpp DEPENDS queen::metrics RUNS "seed=1 max_success=5000")
 

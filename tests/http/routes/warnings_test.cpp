@@ -28,7 +28,7 @@ Strings warnings_of(const HttpResponse& reply) {
 http::RequestCheck checked(std::string_view method, std::string_view pattern,
                            std::string_view body) {
     http::RequestCheck check(*http::find_request_schema(method, pattern));
-    check.check_body(body);
+    (void)check.check_body(body);
     return check;
 }
 
@@ -108,7 +108,7 @@ TEST(Warnings, EveryRouteReportsAnUnknownParameterAndField) {
         const auto& schema = *http::find_request_schema(route.method, route.pattern);
         http::RequestCheck check(schema);
         check.check_query(http::Query::parse("zzz=1").value());
-        check.check_body(std::string_view(R"({"zzz":1})"));
+        (void)check.check_body(std::string_view(R"({"zzz":1})"));
         const bool reads_names_itself =
             route.pattern == "/api/v1/configure" || route.pattern == "/api/v1/dlq/replay" ||
             route.pattern == "/api/v1/dlq/delete" || route.pattern.ends_with("/retrying/run") ||

@@ -33,7 +33,7 @@ bool is_missing(const fs::path& path) {
     return access(path.c_str(), F_OK) != 0 && errno == ENOENT;
 }
 
-tl::unexpected<Error> unreadable(const fs::path& path, const Error& error) {
+std::unexpected<Error> unreadable(const fs::path& path, const Error& error) {
     return fail(Errc::corrupt, path.string() + " " + error.message);
 }
 
@@ -75,12 +75,12 @@ Result<Checksums> spool_checksums(const fs::path& root, const fs::path& director
     const auto add = [&](const fs::path& name) {
         return add_checksum(checksums, root, directory / name);
     };
-    return spool::for_each_file(root / directory, add).map([&] { return checksums; });
+    return spool::for_each_file(root / directory, add).transform([&] { return checksums; });
 }
 
 Result<Checksums> backup_checksums(const fs::path& backup) {
     return spool_checksums(backup, kSpoolName).and_then([&](Checksums checksums) {
-        return add_checksum(checksums, backup, kArchiveName).map([&] { return checksums; });
+        return add_checksum(checksums, backup, kArchiveName).transform([&] { return checksums; });
     });
 }
 
@@ -166,7 +166,7 @@ Result<Manifest> verify_backup(const fs::path& backup) {
         !root["xxh64"].is(json::Kind::object)) {
         return fail(Errc::unsupported, path.string() + " is damaged or from a later release");
     }
-    return compare_checksums(backup, root["xxh64"]).map([&] {
+    return compare_checksums(backup, root["xxh64"]).transform([&] {
         return Manifest{std::string(root["startedAt"].string()), *schema, *postgres,
                         std::string(root["keyCheck"].string())};
     });

@@ -155,9 +155,8 @@ Result<Coverage> visit_columns(const Database& database, Coverage wanted,
     if (complete) {
         return Coverage::everything;
     }
-    return visit_query(database, kOldestEncrypted, Coverage::everything, visit).map([](Coverage) {
-        return Coverage::sample;
-    });
+    return visit_query(database, kOldestEncrypted, Coverage::everything, visit)
+        .transform([](Coverage) { return Coverage::sample; });
 }
 
 } // namespace

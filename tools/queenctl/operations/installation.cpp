@@ -123,7 +123,7 @@ Result<Database> Database::open(const settings::Settings& settings, Embedded mod
 Result<std::string> Database::text(const store::Statement& query,
                                    const store::Parameters& parameters) const {
     return store::read_result<std::optional<std::string>>(connection->run(query, parameters))
-        .map([](const auto& text) { return text.value_or(""); });
+        .transform([](const auto& text) { return text.value_or(""); });
 }
 
 std::string rounded_size(std::uintmax_t bytes) {

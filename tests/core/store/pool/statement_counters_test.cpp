@@ -24,7 +24,7 @@ public:
     Result<Rows> run(const Statement&, const Parameters&) override {
         clock_.advance(time);
         if (error) {
-            return tl::unexpected(*error);
+            return std::unexpected(*error);
         }
         return Rows{};
     }

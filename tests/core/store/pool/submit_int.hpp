@@ -11,7 +11,7 @@ inline void submit_int(Executor& executor, Flow flow, SteadyTime deadline,
     executor.submit(
         std::move(flow), deadline,
         [value, call = std::move(call)](Session& session) {
-            return call(session).map([&value](int number) {
+            return call(session).transform([&value](int number) {
                 *value = number;
                 return Rows{};
             });
