@@ -3,11 +3,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 const output = resolve(process.argv[2]);
 const packages = join(dirname(output), 'node_modules');
-const source = fileURLToPath(new URL('src', import.meta.url));
+const source = join(import.meta.dirname, 'src');
 
 const bundle = await createRequire(output)('esbuild').build({
   entryPoints: [join(source, 'main.tsx'), join(source, 'style.css')],

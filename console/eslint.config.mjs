@@ -9,9 +9,13 @@ export default defineConfig(
   { languageOptions: { globals: globals.node }, rules: { eqeqeq: ['error', 'smart'], 'max-lines': ['error', 600] } },
   {
     files: ['src/**/*.{ts,tsx}'],
-    extends: [typescript.configs.recommendedTypeChecked, hooks.configs['recommended-latest']],
+    extends: [typescript.configs.recommendedTypeChecked],
+    plugins: { 'react-hooks': hooks },
     languageOptions: { parserOptions: { projectService: true } },
     rules: {
+      // The plugin's other rules are for the React Compiler, and do not recognize Preact's refs.
+      'react-hooks/rules-of-hooks': 'error',
+      'react-hooks/exhaustive-deps': 'warn',
       'no-restricted-syntax': [
         'error',
         {

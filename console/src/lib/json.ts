@@ -25,7 +25,7 @@ export function validHeaders(text = ''): string {
     if (text.trim().startsWith('{')) JSON.parse(text);
     else if (text.trim()) throw new Error('it must start with “{”');
   } catch (error) {
-    throw new Error(`The headers are not a JSON object: ${(error as Error).message}`);
+    throw new Error(`The headers are not a JSON object: ${(error as Error).message}`, { cause: error });
   }
   return text.trim();
 }
@@ -35,7 +35,7 @@ export function validPayload(text: string, noun = 'payload'): string {
   try {
     JSON.parse(text);
   } catch (error) {
-    throw new Error(`The ${noun} is not valid JSON: ${(error as Error).message}`);
+    throw new Error(`The ${noun} is not valid JSON: ${(error as Error).message}`, { cause: error });
   }
   return text;
 }

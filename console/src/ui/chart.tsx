@@ -89,7 +89,7 @@ const drawn = (values: (number | null)[], line: number) =>
 /** A time series chart. The legend shows the values under the pointer, or else the latest ones. */
 export function Chart({ title, times, series, colors, format }: Props) {
   const container = useRef<HTMLDivElement>(null);
-  const plot = useRef<uPlot>();
+  const plot = useRef<uPlot>(null);
   const [pointed, setPointed] = useState<number | null>(null);
   const strokes = Object.keys(series).map((label, index) => colors?.[label] ?? COLORS[index % COLORS.length]);
   const lines = strokes.join(); // a string, so that the plot is rebuilt only if the colours change

@@ -1,4 +1,4 @@
-import type { ComponentChildren, InputHTMLAttributes } from 'preact';
+import type { ComponentChildren, InputHTMLAttributes, LooseInputHTMLAttributes } from 'preact';
 import { useId, useState } from 'preact/hooks';
 import { refresh } from '../lib/poll';
 import { setParams, useParams } from '../lib/router';
@@ -28,19 +28,24 @@ function WithHelp({ id, help, children }: { id: string; help?: string; children:
   );
 }
 
-export function Field({ label, help, ...input }: { label: string; help?: string } & InputHTMLAttributes) {
+export function Field({ label, help, ...input }: { label: string; help?: string } & LooseInputHTMLAttributes) {
   const id = useId();
   return (
     <WithHelp id={id} help={help}>
       <label>
         {label}
-        <input autocomplete="off" spellcheck={false} aria-describedby={help && id} {...input} />
+        <input
+          autocomplete="off"
+          spellcheck={false}
+          aria-describedby={help && id}
+          {...(input as InputHTMLAttributes)}
+        />
       </label>
     </WithHelp>
   );
 }
 
-export function Check({ children, ...input }: InputHTMLAttributes) {
+export function Check({ children, ...input }: Omit<InputHTMLAttributes, 'type' | 'role' | 'list'>) {
   return (
     <label class="inline">
       <input type="checkbox" {...input} />

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { seconds } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { setParams, useParams } from '../lib/router';
@@ -41,7 +41,8 @@ export function SearchTable<Row>({ title, note, list, defaultSort = 'name', filt
   );
 
   const [typed, setTyped] = useState<string | null>(null);
-  useEffect(() => {
+  // An ordinary effect is cleaned up only after the next paint, so its timer could change the next page's parameters.
+  useLayoutEffect(() => {
     if (typed === null) return undefined;
     const timer = setTimeout(() => {
       setParams({ [`${list}.q`]: typed, [`${list}.offset`]: null });
