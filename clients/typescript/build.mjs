@@ -1,9 +1,8 @@
 // Builds the ES modules in dist, and their CommonJS form in dist/cjs. npm runs this when it packs or installs the folder.
 import { execFileSync, execSync } from 'node:child_process';
 import { chmodSync, cpSync, existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 
-process.chdir(fileURLToPath(new URL('.', import.meta.url)));
+process.chdir(import.meta.dirname);
 
 // npm does not install the development dependencies of a folder that another package depends on.
 if (!existsSync('node_modules/typescript') || !existsSync('node_modules/esbuild')) {

@@ -332,8 +332,7 @@ export function report(error: unknown): string {
     return stack.includes(message) ? stack : `${message}\n${stack}`;
   });
   const text = texts.map((each) => shortenStack(each, MAX_REPORT_LENGTH / chain.size)).join('\nCaused by: ');
-  // The conversion to UTF-8 replaces lone surrogates, for which the broker would reject the request.
-  return Buffer.from(text).toString();
+  return text.toWellFormed(); // the broker would reject a request with a lone surrogate
 }
 
 function hasStack(error: unknown): error is { stack: string } {

@@ -1,4 +1,5 @@
-// Carries JSON through JavaScript without rounding its numbers. Node.js 18 has no access to their source text.
+// Carries JSON through JavaScript without rounding its numbers. A reviver of `JSON.parse` could read their source
+// text, but is up to five times slower.
 
 /** An escape, a quote or a number. A pattern for whole strings would overflow the stack on a long one. */
 const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;

@@ -44,16 +44,14 @@ export class OutputReader implements OutputSource {
   /** It outlasts any outage. */
   async next(position: OutputPosition, signal: AbortSignal): Promise<OutputPage> {
     signal.throwIfAborted();
-    let reader!: Reader;
-    const page = new Promise<OutputPage>((resolve, reject) =>
-      this.#readers.add((reader = { position, resolve, reject })),
-    );
+    const reader = { position, ...Promise.withResolvers<OutputPage>() };
+    this.#readers.add(reader);
     const abort = () => reader.reject(signal.reason);
     signal.addEventListener('abort', abort);
     if (this.#request?.waitMs) this.#request.open.abort();
     if (!this.#isPolling) void this.#run();
     try {
-      return await page;
+      return await reader.promise;
     } finally {
       signal.removeEventListener('abort', abort);
       this.#readers.delete(reader);

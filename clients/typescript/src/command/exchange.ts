@@ -71,7 +71,7 @@ function toStorableJson(text: string): string | undefined {
 
 /** The broker rejects lone surrogates and deep nesting. */
 function isStorable(value: unknown, levels: number): boolean {
-  if (typeof value === 'string') return !/\p{Cs}/u.test(value);
+  if (typeof value === 'string') return value.isWellFormed();
   if (typeof value !== 'object' || value === null) return true;
   return levels > 0 && Object.entries(value).every((entry) => entry.every((each) => isStorable(each, levels - 1)));
 }

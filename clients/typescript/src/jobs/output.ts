@@ -159,9 +159,8 @@ export class JobOutput {
  * end may name the cause of an error.
  */
 function toLineText(text: string): string {
-  // `\p{Cs}` matches a lone surrogate. For a long line, `Buffer.from` replaces those.
-  if (Buffer.byteLength(text) <= MAX_LINE) return text.replace(/\p{Cs}/gu, '\ufffd');
-  const bytes = Buffer.from(text);
+  if (Buffer.byteLength(text) <= MAX_LINE) return text.toWellFormed();
+  const bytes = Buffer.from(text); // this also replaces lone surrogates
   const marker = (count: number) => `\n[... ${count} bytes cut ...]\n`;
   // In UTF-8, every byte of a character but its first begins with the bits 10.
   const isInsideCharacter = (index: number) => (bytes[index]! & 0xc0) === 0x80;

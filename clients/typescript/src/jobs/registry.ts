@@ -222,7 +222,7 @@ export class Registry {
     const stop = async () => {
       await flushSpans();
       const errors: unknown[] = [];
-      for (const hook of [...this.onStop].reverse()) {
+      for (const hook of this.onStop.toReversed()) {
         try {
           this.#checkHook(await hook());
         } catch (error) {

@@ -12,10 +12,7 @@ import { fromPino, PINO_CHANNEL, type PinoEvent } from './pino-line.js';
 /** The patched methods of `console`, and their levels. Its other methods, such as `table`, call one of these. */
 const CONSOLE_LEVELS = { debug: 'debug', log: 'info', info: 'info', warn: 'warning', error: 'error' } as const;
 
-/**
- * The output of the job whose handler has led to the current call. An `AsyncLocalStorage` slows every `await` of the
- * process, but only from its first use, so a program without stored logs pays nothing.
- */
+/** The output of the job whose handler has led to the current call. */
 const logs = new AsyncLocalStorage<{ readonly output: JobOutput; readonly warn: Warn }>();
 let isCapturing = false;
 /**

@@ -59,8 +59,7 @@ export class CapturedDelivery {
     if (steps.isEmpty) steps.failures = 0; // each group has its own retries
     for (;;) {
       let held = true; // a handler may outlive its timeout
-      let onOverrun: () => void;
-      const overrun = new Promise<void>((resolve) => (onOverrun = resolve));
+      const { promise: overrun, resolve: onOverrun } = Promise.withResolvers<void>();
       const link: StepLink = (...request) => {
         if (request[0] !== 'overrun')
           return Promise.resolve(held ? structuredClone(steps.respond(...request)) : { status: 'lost' });

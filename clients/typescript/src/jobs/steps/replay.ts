@@ -48,8 +48,9 @@ export class Replay {
   halted?: { readonly error: unknown; readonly outcome?: Outcome };
   /** How the handler has ended. */
   ended?: 'returned' | 'failed';
+  readonly #closed = Promise.withResolvers<void>();
   /** Resolves in the phase `closed`, when the running steps have finished. */
-  readonly closed: Promise<void>;
+  readonly closed = this.#closed.promise;
   /** The signals and messages that waits have taken, and that the handler has not seen yet. */
   readonly takes = new Takes();
   /** The open operations, in the order in which the handler has reached them. */
@@ -86,7 +87,6 @@ export class Replay {
   #immediate?: NodeJS.Immediate;
   /** The timer for the next poll, or for the end of a back-off. */
   #timer?: NodeJS.Timeout;
-  #onClosed!: () => void;
   /** Set when the handler has called `continueWith`. Calling it halts the attempt and starts the job's next run. */
   #endRun?: () => void;
 
@@ -98,7 +98,6 @@ export class Replay {
   ) {
     this.#job = job;
     this.#branches = branches;
-    this.closed = new Promise((resolve) => (this.#onClosed = resolve));
   }
 
   /** Whether an operation can start without waiting for a turn. */
@@ -109,7 +108,7 @@ export class Replay {
   /** Moves the attempt to a phase, unless it is already in a later one. */
   enter(phase: Phase): void {
     if (PHASES.indexOf(phase) > PHASES.indexOf(this.#phase)) this.#phase = phase;
-    if (phase === 'closed') this.#onClosed();
+    if (phase === 'closed') this.#closed.resolve();
     else this.schedule();
   }
 

@@ -71,11 +71,11 @@ const KNOWN = [...Object.values<unknown>(library), ...BUILT_IN].filter(
 );
 
 /**
- * Returns a value as it is stored, or `undefined` if it is not a scalar. A string is shortened and passed through
- * UTF-8, which replaces lone surrogates. The broker would reject a request that has one.
+ * Returns a value as it is stored, or `undefined` if it is not a scalar. A string is shortened, and its lone
+ * surrogates are replaced. The broker would reject a request that has one.
  */
 function toScalar(value: unknown): unknown {
-  if (typeof value === 'string') return Buffer.from(value.slice(0, MAX_TEXT_LENGTH)).toString();
+  if (typeof value === 'string') return value.slice(0, MAX_TEXT_LENGTH).toWellFormed();
   return value === null || typeof value === 'boolean' || Number.isFinite(value) ? value : undefined;
 }
 

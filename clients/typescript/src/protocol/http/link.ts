@@ -116,7 +116,6 @@ export class Link {
   }
 }
 
-/** Omits the other parts of the URL, because Node.js 18 lets them replace a request's path. */
 function targetOf({ url }: Address): http.RequestOptions {
   const { protocol, hostname, port } = urlToHttpOptions(new URL(url));
   return { protocol, hostname, port };

@@ -85,8 +85,8 @@ function majorAndMinor(version: string): [number, number] {
 
 /** Waits for another call's attempt, and fails as an attempt of its own would after `timeoutMs` or an abort. */
 async function waitFor(ended: Promise<void>, timeoutMs: number, signal?: AbortSignal): Promise<void> {
-  let abort = () => {};
-  const aborted = new Promise<never>((_, reject) => (abort = () => reject(signal!.reason as Error)));
+  const { promise: aborted, reject } = Promise.withResolvers<never>();
+  const abort = () => reject(signal!.reason);
   if (signal?.aborted) abort();
   signal?.addEventListener('abort', abort);
   try {

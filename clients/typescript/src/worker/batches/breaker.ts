@@ -161,5 +161,5 @@ export class Breaker {
 export function heads(jobs: readonly Attempt[]): readonly Attempt[] {
   if (!jobs[0]!.isOrdered) return jobs;
   // A map keeps the last value of each key, so the reversal makes it keep each partition's first job.
-  return [...new Map([...jobs].reverse().map((job) => [job.partition, job])).values()];
+  return [...new Map(jobs.toReversed().map((job) => [job.partition, job])).values()];
 }

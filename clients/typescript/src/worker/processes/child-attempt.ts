@@ -14,7 +14,7 @@ export class ChildAttempt extends Attempt {
 
   /** Returns the context of the start hooks, extended so that a wait that begins in it belongs to `job`. */
   static contextOf(job: Attempt, { context }: Started): AsyncResource {
-    // No cancellation interrupts a batch or an untracked job, and before Node 24, the context slows every `await`.
+    // No cancellation interrupts a batch or an untracked job.
     if (!(#waits in job) || job.jobId === undefined) return context;
     setMaxListeners(0, job.#waits.signal);
     return context.runInAsyncScope(() => waitsEnd.run(job.#store, () => new AsyncResource('queen-broker.job')));

@@ -29,7 +29,7 @@ export function execute(app: Internals, { context }: Started, job: Attempt, hand
 
 /**
  * Calls a handler in a copy of the current asynchronous context, so that its changes reach no other job. The copy is a
- * new resource, because before Node 24, `AsyncLocalStorage.enterWith` writes to the current one.
+ * new resource, because with `--no-async-context-frame`, `AsyncLocalStorage.enterWith` writes to the current one.
  */
 export function callIsolated(app: Internals, job: Attempt, handler: Handler, done: Done): void {
   // Only a tracked job, which has a `jobId`, has a stored log.

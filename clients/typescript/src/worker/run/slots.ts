@@ -47,6 +47,6 @@ export class Slots {
    * the jobs run again while that call still has its slot.
    */
   find(leaseId: string, index: number): Call | undefined {
-    return [...this.running].reverse().find(({ delivery }) => delivery.index === index && delivery.leaseId === leaseId);
+    return [...this.running].findLast(({ delivery }) => delivery.index === index && delivery.leaseId === leaseId);
   }
 }
