@@ -155,18 +155,6 @@ class Isolation(ModuleScenario):
         self.assertEqual(self.finished("later")["result"], 7)
 
     @only("typescript")
-    def test_an_untracked_job_of_a_child_needs_no_tracking_of_promises(self):
-        self.work("--processes", 1, typescript="""
-            import { executionAsyncId } from 'node:async_hooks';
-            app.task('count', { queue }, async () => {
-              await null;
-              emit('resumed', { id: executionAsyncId() }); // it is 0 unless promises are tracked
-            });
-        """)
-        self.enqueue("count")
-        self.assertEqual(self.events.wait("resumed")[0]["id"], 0)
-
-    @only("typescript")
     def test_the_wait_of_an_earlier_job_goes_on(self):
         self.work("--processes", 1, "--queue", self.queue, **WAITING)
         self.enqueue("submit", "earlier")

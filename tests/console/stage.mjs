@@ -34,8 +34,7 @@ export class Service {
   }
 
   close() {
-    this.#server.close(); // Node.js 18 returns nothing here
-    this.#server.closeAllConnections();
+    this.#server.close().closeAllConnections();
   }
 }
 

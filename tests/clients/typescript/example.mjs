@@ -5,7 +5,7 @@ import { cpSync, readFileSync } from 'node:fs';
 import { it } from 'node:test';
 import pg from 'pg';
 import { eventually } from '../../support/eventually.mjs';
-import { CLI, createFolder, JobBroker, NEEDS_NODE_20, WORK } from './support.mjs';
+import { CLI, createFolder, JobBroker, WORK } from './support.mjs';
 
 const EXAMPLE = `${WORK}/fastify`;
 
@@ -44,8 +44,7 @@ async function startShop(t) {
     request: (path, body, method = body ? 'POST' : 'GET') =>
       fetch(url + path, {
         method,
-        // On Node.js 18, an idle connection delays the server's exit.
-        headers: { connection: 'close', ...(body && { 'content-type': 'application/json' }) },
+        headers: body && { 'content-type': 'application/json' },
         body: JSON.stringify(body),
       }),
     /** Returns the path of a new report when the broker has its job. */
@@ -72,7 +71,7 @@ async function startShop(t) {
 }
 
 export default function () {
-  it('passes its unit tests without a broker', NEEDS_NODE_20, async (t) => {
+  it('passes its unit tests without a broker', async (t) => {
     const tests = createFolder(t).run(['node', `${EXAMPLE}/dist/shop.test.js`], { QUEEN_URL: 'http://127.0.0.1:1' });
     assert.equal(await tests.exit(), 0, tests.output);
     assert.match(tests.output, /pass 2/);

@@ -8,7 +8,7 @@ import { it } from 'node:test';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { checkBlocking } from './blocking.mjs';
-import { APPLICATION, broker, createApp, createFolder, LIBRARY, NEEDS_NODE_20, ROOT, WORK } from './support.mjs';
+import { APPLICATION, broker, createApp, createFolder, LIBRARY, ROOT, WORK } from './support.mjs';
 import { secureBroker } from './surroundings.mjs';
 
 const STACK = `${WORK}/stack`;
@@ -77,7 +77,7 @@ async function bundle(t, file, format) {
 }
 
 export default function () {
-  it('stores what a handler logs through pino', NEEDS_NODE_20, async (t) => {
+  it('stores what a handler logs through pino', async (t) => {
     const written = [];
     const log = load('pino')(
       {
@@ -107,31 +107,27 @@ export default function () {
   });
 
   for (const options of [{ errorKey: 'error' }, { nestedKey: 'data' }, { errorKey: 'error', nestedKey: 'data' }]) {
-    it(
-      `stores the redacted stack and no other field with pino's ${Object.keys(options).join(' and ')}`,
-      NEEDS_NODE_20,
-      async (t) => {
-        const hooks = { streamWrite: (line) => line.replaceAll('sesame', '***') };
-        const log = load('pino')({ ...options, hooks }, { write() {} }).child({ user: { name: 'ada' } });
-        const error = Object.assign(new Error('hung up'), { stack: 'the stack of sesame', card: '4242' });
-        const app = createApp(t, { storeLogs: true });
-        const task = app.task('noisy', { queue: await broker.queue(), track: true }, () => {
-          log.error(error);
-          log.error({ order: { id: 1 }, [options.errorKey ?? 'err']: error, last: {} }, 'failed');
-          log.info({ deploy: { stack: 'a field' }, response: { err: { stack: 'another' } } }, 'no error');
-          log.error({ cause: error }, 'another key');
-        });
-        const handle = await task.enqueue({});
-        await app.work({ drain: true });
-        assert.deepEqual(
-          (await handle.logs()).filter(({ event }) => !event).map(({ text }) => text),
-          ['hung up\nthe stack of ***', 'failed\nthe stack of ***', 'no error', 'another key'],
-        );
-      },
-    );
+    it(`stores the redacted stack and no other field with pino's ${Object.keys(options).join(' and ')}`, async (t) => {
+      const hooks = { streamWrite: (line) => line.replaceAll('sesame', '***') };
+      const log = load('pino')({ ...options, hooks }, { write() {} }).child({ user: { name: 'ada' } });
+      const error = Object.assign(new Error('hung up'), { stack: 'the stack of sesame', card: '4242' });
+      const app = createApp(t, { storeLogs: true });
+      const task = app.task('noisy', { queue: await broker.queue(), track: true }, () => {
+        log.error(error);
+        log.error({ order: { id: 1 }, [options.errorKey ?? 'err']: error, last: {} }, 'failed');
+        log.info({ deploy: { stack: 'a field' }, response: { err: { stack: 'another' } } }, 'no error');
+        log.error({ cause: error }, 'another key');
+      });
+      const handle = await task.enqueue({});
+      await app.work({ drain: true });
+      assert.deepEqual(
+        (await handle.logs()).filter(({ event }) => !event).map(({ text }) => text),
+        ['hung up\nthe stack of ***', 'failed\nthe stack of ***', 'no error', 'another key'],
+      );
+    });
   }
 
-  it("stores a stack that pino's serializer has split into lines", NEEDS_NODE_20, async (t) => {
+  it("stores a stack that pino's serializer has split into lines", async (t) => {
     const serializers = { err: () => ({ stack: ['at one', 'at two'] }) };
     const log = load('pino')({ serializers }, { write() {} });
     const app = createApp(t, { storeLogs: true });
@@ -141,7 +137,7 @@ export default function () {
     assert.equal((await handle.logs()).find(({ event }) => !event).text, 'hung up\nat one,at two');
   });
 
-  it("runs only the newest code under Vite, with the manual's recipe", NEEDS_NODE_20, async (t) => {
+  it("runs only the newest code under Vite, with the manual's recipe", async (t) => {
     const [, recipe] = /```js\n(.*?)```/s.exec(readFileSync(`${ROOT}/docs/workers/reloading.md`, 'utf8'));
     const queue = await broker.queue({ leaseTime: 5 });
     const folder = createFolder(t, STACK);
@@ -172,7 +168,7 @@ export default function () {
   });
 
   for (const [name, open] of Object.entries(DRIVERS)) {
-    it(`enqueues in a transaction of ${name}`, /Prisma|Kysely/.test(name) ? NEEDS_NODE_20 : {}, async (t) => {
+    it(`enqueues in a transaction of ${name}`, async (t) => {
       const [pool, inTransaction, close] = await open(t);
       t.after(close);
       const task = createApp(t).task('step', { queue: await broker.queue() });

@@ -17,8 +17,6 @@ export const ROOT = process.env.QUEEN_CLIENTS_ROOT;
 /** The options of a suite whose tests mostly wait. */
 export const PARALLEL = { concurrency: 4 };
 
-export const NEEDS_NODE_20 = { skip: parseInt(process.versions.node) < 20 && 'it needs Node.js 20' };
-
 export async function listen(t, server) {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.after(() => {
