@@ -89,7 +89,7 @@ def parse_arguments() -> argparse.Namespace:
     durable = parser.add_argument_group("steps and children, against Absurd and DBOS")
     durable.add_argument("--steps", type=int, nargs="?", const=4000, metavar="N",
                          help="measure only these: N steps and N children in a run, a multiple of "
-                              "100 (default: %(const)s); it needs Node.js 20")
+                              "100 (default: %(const)s)")
     durable.add_argument("--absurd-schema", type=Path, metavar="PATH",
                          help="sql/absurd.sql of Absurd's repository, which its npm package lacks")
     limits = parser.add_argument_group(
