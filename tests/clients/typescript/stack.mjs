@@ -271,23 +271,14 @@ export default function () {
 
   it('has types for every kind of module, and rejects arguments that are not JSON', async (t) => {
     const folder = createFolder(t, STACK);
-    for (const [file, module] of [
-      ['types.ts', 'commonjs'],
-      ['types.cts', 'node16'],
-      ['types.mts', 'nodenext'],
+    for (const [file, options] of [
+      // Only node10 reads the package's `typesVersions`.
+      ['types.ts', '--module commonjs --moduleResolution node10 --ignoreDeprecations 6.0'],
+      ['types.cts', '--module node16'],
+      ['types.mts', '--module nodenext'],
     ]) {
       folder.write(file, readFileSync(`${STACK}/types.ts`));
-      const tsc = folder.run([
-        'tsc',
-        file,
-        '--module',
-        module,
-        '--target',
-        'es2022',
-        '--strict',
-        '--noEmit',
-        '--skipLibCheck',
-      ]);
+      const tsc = folder.run(`tsc ${file} ${options} --target es2022 --strict --noEmit --skipLibCheck`.split(' '));
       assert.equal(await tsc.exit(), 0, tsc.output);
     }
   });

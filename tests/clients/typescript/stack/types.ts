@@ -1,7 +1,7 @@
 // This file is only compiled.
 import type { NodePgDatabase } from 'drizzle-orm/node-postgres';
 import type { Knex } from 'knex';
-import type { Transaction } from 'kysely';
+import type { Transaction } from 'kysely' with { 'resolution-mode': 'import' };
 import type { TransactionSql } from 'postgres' with { 'resolution-mode': 'import' };
 import { App, type Job, type JobHandle, type SqlConnection, type Task } from 'queen-broker';
 import { capture } from 'queen-broker/testing';
