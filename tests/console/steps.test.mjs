@@ -147,6 +147,7 @@ describe('steps in the console', () => {
     await tab.open('job', { queue, jobId });
     await tab.sees('2.5 s', tab.row('hotel'));
     await tab.sees('1 dead', tab.card('Timeline'));
+    await tab.sees('seat-1', tab.card('Timeline')); // the child loads last, and shifts the rows below it
     await tab.sees('NoSeats: none left', tab.row('flight'));
     assert.deepEqual(await tab.card('Timeline').locator('tr:has(.badge.bad) .depth-1 > span').allTextContents(), [
       'flight',
