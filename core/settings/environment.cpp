@@ -8,7 +8,6 @@
 
 #include <algorithm>
 #include <array>
-#include <ranges>
 
 namespace queen::settings {
 namespace {
@@ -93,14 +92,14 @@ Environment without_service_links(const Environment& env, std::vector<std::strin
 
 void check_other_variables(const Environment& env, std::vector<std::string>& warnings) {
     check_connection_variables(env, warnings);
-    for (const std::string& name : std::views::keys(env)) {
+    for (const auto& [name, value] : env) {
         const bool of_plugins =
             std::any_of(kOfPlugins.begin(), kOfPlugins.end(),
                         [&](const OfPlugins& variable) { return variable.name == name; });
         const bool unsupported =
             std::any_of(kUnsupported.begin(), kUnsupported.end(),
                         [&](std::string_view beginning) { return name.starts_with(beginning); });
-        if (!entry.second.empty() && unsupported && !of_plugins && !is_option(name)) {
+        if (!value.empty() && unsupported && !of_plugins && !is_option(name)) {
             warnings.push_back("environment " + name +
                                ": is not supported by this version and has no effect");
         }

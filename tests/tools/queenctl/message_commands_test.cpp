@@ -91,10 +91,13 @@ TEST(MessageCommands, TailBeginsWithOnePageWhenThatIsEnough) {
 
 TEST(MessageCommands, TailSaysWhenItCannotKeepUp) {
     ScriptedServer server([n = 0](const Seen&) mutable {
-        ++n;
-        return n == 1    ? page({{"p", 0, 1}})
-               : n <= 11 ? page({{"p", 100 - n, 1}}, "\"c\"")
-                         : drop_connection();
+        if (++n == 1) {
+            return page({{"p", 0, 1}});
+        }
+        if (n > 11) {
+            return drop_connection();
+        }
+        return page({{"p", 100 - n, 1}}, "\"c\"");
     });
     const Outcome outcome = at(server, {"messages", "tail", "q"});
     EXPECT_THAT(outcome.err, HasSubstr("some were skipped"));
@@ -102,7 +105,10 @@ TEST(MessageCommands, TailSaysWhenItCannotKeepUp) {
 
 TEST(MessageCommands, TailDoesNotWarnOfOldMessagesThatNobodyAskedFor) {
     ScriptedServer server([n = 0](const Seen&) mutable {
-        return n < 20 ? page({{"p", 100 - n++ % 10, 1}}, "\"c\"") : drop_connection();
+        if (n >= 20) {
+            return drop_connection();
+        }
+        return page({{"p", 100 - n++ % 10, 1}}, "\"c\"");
     });
     EXPECT_THAT(at(server, {"messages", "tail", "q"}).err, Not(HasSubstr("skipped")));
 }
