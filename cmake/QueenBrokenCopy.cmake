@@ -17,7 +17,6 @@ endfunction()
 # A program of rapidcheck properties, <name>_test, whose objects, queen_<name>, broken copies use too.
 function(queen_property name)
   cmake_parse_arguments(PARSE_ARGV 1 ARG "" "RUNS;TIMEOUT" "SOURCES;DEPENDS")
-  find_package(rapidcheck REQUIRED)
   if(QUEEN_SANITIZE) # a tenth of the cases, because each takes much longer
     string(REGEX REPLACE "(max_success=[0-9]+)0" "\\1" ARG_RUNS "${ARG_RUNS}")
   endif()

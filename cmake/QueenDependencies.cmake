@@ -16,4 +16,7 @@ find_library(CSV_LIBRARY csv REQUIRED) # it has no package file
 find_package(Boost 1.74 CONFIG REQUIRED COMPONENTS filesystem system)
 if(QUEEN_BUILD_TESTS)
   find_package(GTest REQUIRED)
+  find_package(rapidcheck REQUIRED)
+  # It uses std::aligned_storage, which Clang reports even in a system header.
+  target_compile_options(rapidcheck INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>)
 endif()

@@ -98,7 +98,6 @@ queen_quick(sql_schema_test sql_plpgsql_check)
 queen_test(sql_scaling_test WHOLE LABELS slow TIMEOUT 300
   SOURCES scaling_test.cpp DEPENDS queen_sql_test_support)
 
-find_package(rapidcheck REQUIRED)
 queen_test_program(sql_property_test DEPENDS queen_sql_test_support queen::broker rapidcheck)
 
 # broken_sql(<what> RC_PARAMS <text> [FILTER <of the properties>] BREAKS <name>...)

@@ -5,7 +5,6 @@ queen_test(base_test LABELS unit
           repeat_test.cpp response_budget_test.cpp task_test.cpp
   DEPENDS queen::base)
 
-find_package(rapidcheck REQUIRED)
 queen_test(base_property_test LABELS property
   SOURCES json/json_property_test.cpp text/text_property_test.cpp
   DEPENDS queen::base rapidcheck rapidcheck_gtest

@@ -4,7 +4,6 @@ queen_test(model_test LABELS unit
   DEPENDS queen::model PkgConfig::zstd)
 queen_unit(model_test segment segment_test.cpp)
 
-find_package(rapidcheck REQUIRED)
 queen_test(model_property_test LABELS property
   SOURCES frame_property_test.cpp names_property_test.cpp uuid7_property_test.cpp
   DEPENDS queen::model rapidcheck rapidcheck_gtest

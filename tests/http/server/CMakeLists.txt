@@ -20,7 +20,6 @@ queen_test(http_front_test
     stop_test.cpp
   DEPENDS queen::http_front)
 
-find_package(rapidcheck REQUIRED)
 queen_test(http_front_property_test
   LABELS property
   SOURCES gate_property_test.cpp
