@@ -12,7 +12,7 @@ from support.waiting import eventually
 ROOT = Path(__file__).resolve().parents[2]
 STAND_INS = {
     "dpkg-query": 'printf "%s installed\\n" "${@:4}"',
-    "cmake": "touch build/release/build.ninja",
+    "cmake": "[[ $1 == --version ]] && echo 4.4 || touch build/release/build.ninja",
     # Each program that it makes prints its arguments, and the targets that have been built.
     "ninja": """
         cd "$2" && mkdir -p bin
