@@ -204,9 +204,12 @@ class Mistakes(ScriptCase):
         self.assertIn("32 MiB", self.why())
 
     def test_the_time_of_a_few_slow_library_calls_counts(self):
+        # The calls take fewer than the 100 instructions between two checks, and far longer than the budget.
+        # The good key is the older one, so it also goes first if a long overrun suspends the whole function.
+        calls = "text:find('a*b') " * 20
         self.serve("local text = ('a'):rep(4000)\n"
-                   "function rank(key) if key.name == 'slow' then text:find('a*b') text:find('a*b') end return 0 end",
-                   {"slow": 1, "good": 1})
+                   f"function rank(key) if key.name == 'slow' then {calls} return 0 end return 1 end",
+                   {"good": 1, "slow": 1})
         self.assertEqual(self.pop_keys(2), ["good", "slow"])
         self.assertIn("policy.lua:2: exceeded the budget of 50 ms", self.why())
 
