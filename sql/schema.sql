@@ -408,6 +408,24 @@ CREATE TYPE pop_result AS (
     claims granted[]
 );
 
+CREATE TYPE pop_v2 AS (
+    tenant uuid,
+    consumer_group text,
+    lease text,
+    messages integer,
+    partitions integer,                         -- 0 or null for any number
+    bytes bigint,                               -- uncompressed
+    lease_seconds integer,                      -- 0 for the queue's
+    auto_ack boolean,
+    subscription_mode text,
+    subscription_from text,
+    conflate boolean,
+    skip_window boolean,                        -- the broker has already waited for windowBuffer
+    first_candidate integer,                    -- positions among the candidates of the statement
+    last_candidate integer,
+    max_deliveries integer                      -- in a queue without that option, the expired leases that end a message; 0 or null for none
+);
+
 CREATE TYPE position_change AS (
     queue text,
     partition text,
@@ -1538,6 +1556,7 @@ CREATE TABLE log_staged (
     task text,
     debounce_key text,
     max_wait_ms bigint,
+    task_aliases jsonb,                         -- An array with the other names of its task
     PRIMARY KEY (id)
 ) WITH (autovacuum_vacuum_cost_delay=0,
         autovacuum_vacuum_scale_factor=0,
@@ -1550,6 +1569,7 @@ CREATE TABLE log_timer_keys (
     expires_at timestamp with time zone NOT NULL,
     queue text COLLATE "C" NOT NULL,
     timer_key text COLLATE "C" NOT NULL,
+    task text,                                  -- Of the message that has taken the key
     PRIMARY KEY (tenant_id, queue, timer_key)
 );
 CREATE INDEX log_timer_keys_expiry ON queen.log_timer_keys USING btree (expires_at);

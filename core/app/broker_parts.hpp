@@ -49,6 +49,7 @@ class PeerHints;
 class ClusterShares;
 class EventReporter;
 class PeerWrites;
+class Originals;
 class PendingLimits;
 class Pop;
 class QueueLookup;
@@ -170,6 +171,7 @@ struct BrokerApp::Parts {
     BackgroundJob work_probe_job;
     std::unique_ptr<broker::Announcer> announcer;
     std::unique_ptr<broker::DedupCache> dedup; ///< null when switched off
+    std::unique_ptr<broker::Originals> originals;
     std::unique_ptr<broker::GroupCommit> group_commit;
     std::unique_ptr<TickerThread> spool_thread;
     std::unique_ptr<broker::Spool> spool;

@@ -137,6 +137,7 @@ void BrokerApp::Parts::make_routes() {
         .announcer = *announcer,
 
         .spool = *spool,
+        .originals = *originals,
         .pending_limits = *pending_limits,
         .queue_modes = queue_modes,
 

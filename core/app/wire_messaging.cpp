@@ -45,9 +45,10 @@ void BrokerApp::Parts::make_push() {
                 .bytes = static_cast<std::size_t>(settings.dedup.cache_bytes), .warn = warn});
     }
     encryption = std::make_shared<broker::Encryption>(cipher);
+    originals = std::make_unique<broker::Originals>(*database, *segments, cipher.get());
     group_commit = std::make_unique<broker::GroupCommit>(
         broker::GroupCommit::Dependencies{
-            std::bind_front(broker::append_segments, std::ref(*database)), *segments, *announcer,
+            std::bind_front(broker::append_segments, std::ref(*database)), *originals, *announcer,
             *encryption, *activity, clock, dedup.get(), segment_cache.get()},
         broker::GroupCommit::Options{
             .zstd_level = static_cast<int>(settings.zstd_level),
@@ -85,6 +86,7 @@ void BrokerApp::Parts::make_relay() {
             .database = *database,
             .announcer = *announcer,
             .timers = *timers,
+            .originals = *originals,
             .activity = *activity,
             .ticker = *ticker,
             .workers = *executor,

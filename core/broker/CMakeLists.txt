@@ -5,6 +5,7 @@ queen_library(broker
     ack/ack_registry.cpp
     ack/cursor_acks.cpp
     ack/failed_messages.cpp
+    ack/lease_check.cpp
     ack/logged_acks.cpp
     candidates/canary_history.cpp
     candidates/cluster_shares.cpp
@@ -30,6 +31,7 @@ queen_library(broker
     peers/readiness.cpp
     peers/switches.cpp
     dead_letters/exhausted.cpp
+    enqueue/conflicts.cpp
     enqueue/relay.cpp
     enqueue/staging.cpp
     fetch/fetch_response.cpp
@@ -72,7 +74,9 @@ queen_library(broker
     push/group_commit.cpp
     push/hash_window.cpp
     push/pending_limits.cpp
+    push/originals.cpp
     push/push_job.cpp
+    push/push_request.cpp
     push/segment_packer.cpp
     queues/queue_lookup.cpp
     segment_cache.cpp

@@ -21,6 +21,7 @@ class EventReporter;
 class Fetcher;
 class KeyValues;
 class MessageBrowser;
+class Originals;
 class PendingLimits;
 class Pop;
 class QueueLookup;
@@ -50,6 +51,7 @@ struct Engine {
     Announcer& announcer;
 
     Spool& spool; ///< every push goes through it
+    Originals& originals;
     PendingLimits& pending_limits;
     QueueModes& queue_modes;
 

@@ -14,6 +14,7 @@ queen_library(http
     kv/lock_reader.cpp
     messaging/ack_fields.cpp
     messaging/ack_handler.cpp
+    messaging/lease_check.cpp
     messaging/ack_reader.cpp
     parsing/body_object.cpp
     parsing/body_value.cpp

@@ -1,6 +1,9 @@
 #include "model/job_fields.hpp"
 
 #include "base/json/json.hpp"
+#include "model/encryption.hpp"
+#include "model/frame.hpp"
+#include "model/headers.hpp"
 
 namespace queen {
 
@@ -36,6 +39,12 @@ JobFields JobFields::of_members(std::string_view members) {
             .task = std::string(root["taskName"].string()),
             .original_id = std::string(root["originalId"].string()),
             .original_transaction_id = std::string(root["originalTransactionId"].string())};
+}
+
+std::string task_of(const Frame& frame, const Cipher* cipher) {
+    std::string decrypted;
+    const auto payload = decrypt(frame.payload, frame.encrypted, cipher, decrypted);
+    return payload ? JobFields::of_members(detach_headers(*payload).options).task : "";
 }
 
 } // namespace queen

@@ -8,6 +8,9 @@
 
 namespace queen {
 
+class Cipher;
+struct Frame;
+
 inline constexpr std::int32_t kMaxPriority = 5;
 
 /// The nearest valid priority, or 0 if there is no number.
@@ -33,6 +36,10 @@ struct JobFields {
     /// Reverses members(). It skips whatever it cannot read.
     static JobFields of_members(std::string_view members);
 };
+
+/// The task that a stored message names; empty if it names none, or cannot be decrypted.
+/// @param cipher null if no key is configured
+std::string task_of(const Frame& frame, const Cipher* cipher);
 
 /// Delayed messages of a queue that share a key replace each other while they wait.
 struct Debounce {

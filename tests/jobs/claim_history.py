@@ -36,8 +36,8 @@ class Site:
                f"::queen.{type_name}[]"
 
     def requests(self, completions, pops, candidates):
-        """The first three arguments of log_consume_v4."""
-        return ", ".join(map(self.array, ("completion", "pop", "candidate"), (completions, pops, candidates)))
+        """The first three arguments of log_consume_v5."""
+        return ", ".join(map(self.array, ("completion", "pop_v2", "candidate"), (completions, pops, candidates)))
 
     def pass_seconds(self, seconds):
         self.rows("select setval('public.seconds', last_value + %s) from public.seconds", seconds)
@@ -119,7 +119,7 @@ class History:
                 self.random.choice([300, 1 << 20, 1 << 20]), self.random.choice([0, 1, 2]))
             pops.append((TENANT, "__QUEUE_MODE__", unique(), messages, partitions, size, self.random.choice([0, 3]),
                          self.random.random() < 0.1, "all", "", None, False, len(candidates) + 1,
-                         len(candidates) + len(names)))
+                         len(candidates) + len(names), 0))
             candidates += [(self.queue.name, name) for name in names]
         shared = self.is_unordered and self.random.random() < 0.8
         return list(self.completions()), pops, candidates, shared, chooses

@@ -312,6 +312,24 @@ class Adoption(Declared):
             self.assert_options(**DEFAULTS | {"ordering": ordering}, ackMode="individual")
             self.assertEqual(self.queue.take()["partition"], partition)
 
+    def test_retention_is_switched_on_only_for_a_queue_of_tasks(self) -> None:
+        retention = {"retentionEnabled": True, "completedRetentionSeconds": 60}
+        for options in None, {"retryLimit": 1}, {"encryptionEnabled": True}:
+            for tasks in [], ["a", "b"], ["a", None], [None]:
+                with self.subTest(options=options, tasks=tasks):
+                    self.setUp()
+                    if options:
+                        self.queue.configure(**options)
+                    for task in tasks:
+                        self.queue.push(None, **({"taskName": task} if task else {}))
+                    for _ in range(2):
+                        self.declare(None, defaults=DEFAULTS | retention)
+                    self.assert_options(retentionEnabled=all(tasks), leaseTime=30)
+                    self.queue.pop()
+                    self.declare(None, defaults=DEFAULTS | retention)
+                    self.assert_options(retentionEnabled=all(tasks))
+                    self.assertEqual("retentionEnabled is false" in self.detail, not all(tasks))
+
     def test_a_queue_that_was_configured_or_consumed_stays(self) -> None:
         for use in (lambda queue: queue.configure(retryLimit=3), Queue.take, Queue.pop,
                     lambda queue: queue.take(consumerGroup="g")):

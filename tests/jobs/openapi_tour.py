@@ -55,7 +55,8 @@ def messaging(broker: Broker) -> None:
     broker.end_lease(message, HOUR)
     queue.cancel()
     broker.post(f"/lease/{message['leaseId']}/extend", seconds=600)
-    broker.post("/lease/check", leaseIds=[message["leaseId"]])
+    broker.post("/lease/check", leaseIds=[message["leaseId"]],
+                partitions=[{"leaseId": message["leaseId"], "partitionId": message["partitionId"]}])
     queue.push(None)
     broker.post("/ack/batch", acknowledgments=[fence(message)],
                 next={"queue": queue.name, "wait": True})

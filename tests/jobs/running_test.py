@@ -23,11 +23,12 @@ TURN = f"""
             select (q.tenant_id, queen._partition_id(q.id, ((n - running) % keys)::text), {GROUP},
                     md5(queue || n - running), queen._span((n - running) / keys, (n - running) / keys),
                     true)::queen.completion where n >= running);
-        pop  queen.pop := (q.tenant_id, {GROUP}, md5(queue || n), 1, 1, 1000, 0, false, 'all', '', null, false, 1, 1);
+        pop  queen.pop_v2 := (q.tenant_id, {GROUP}, md5(queue || n), 1, 1, 1000, 0, false, 'all', '', null, false,
+                              1, 1, 0);
         plan json;
     begin
         execute 'explain (analyze, buffers, wal, format json) select from '
-                'queen.log_consume_v4($1, $2, $3, null, true, '''', true) where (result).claims is not null'
+                'queen.log_consume_v5($1, $2, $3, null, true, '''', true) where (result).claims is not null'
         into plan using done, array[pop], array[(queue, n % keys)::queen.candidate];
         plan := plan -> 0 -> 'Plan';
         assert (plan ->> 'Actual Rows')::numeric = 1, 'the pop got no job';

@@ -23,11 +23,11 @@ def granted(queue, batch, counts, ignore_priority=False):
     """Offers the keys of `counts` in their order, and returns the messages that each delivers."""
     candidates = ", ".join(f"('{queue.name}', '{key}')" for key in counts)
     pop = f"('{TENANT}', '__QUEUE_MODE__', '{unique()}', {batch}, 0, 1000000, 0, false, 'all', '', null, false, " \
-          f"1, {len(counts)})"
+          f"1, {len(counts)}, 0)"
     offers = f"(array{json.dumps(list(counts.values()))}::integer[], array[{ignore_priority}], null)"
     claims = json.loads(broker.sql(f"""
         select coalesce(json_agg(c), '[]')
-        from queen.log_consume_v4('{{}}', array[{pop}]::queen.pop[], array[{candidates}]::queen.candidate[],
+        from queen.log_consume_v5('{{}}', array[{pop}]::queen.pop_v2[], array[{candidates}]::queen.candidate[],
                                   {offers}::queen.offers, false, null, true) r, unnest((r.result).claims) c"""))
     return [sum(claim["messages"] for claim in claims if claim["candidate"] == place + 1)
             for place in range(len(counts))]

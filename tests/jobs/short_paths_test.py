@@ -53,7 +53,7 @@ def tearDownModule():
 
 def new_pop(messages, size=1 << 20, auto_ack=False, candidate=1):
     return (TENANT, "__QUEUE_MODE__", unique(), messages, 0, size, 0, auto_ack, "all", "", None, False, candidate,
-            candidate)
+            candidate, 0)
 
 
 def delivery_state(queue, ignored="nothing"):
@@ -89,7 +89,7 @@ class ShortPaths(Case):
         # Pops that share a round all get its last state, whereas the short path gives each the state after itself.
         verdicts = "v.*" if len(requests[1]) == 1 else "pop, candidate, state"
         return self.compare(
-            f"with rows as (insert into result select * from queen.log_consume_v4({site.requests(*requests)}, "
+            f"with rows as (insert into result select * from queen.log_consume_v5({site.requests(*requests)}, "
             f"{offers}, {wait}, '', true) returning acks) select unnest(acks)::text from rows",
             {"limits": "select unnest((pops).limits) from result",
              "verdicts": f"select {verdicts} from result, unnest((pops).verdicts) v",
@@ -152,7 +152,7 @@ class ShortPaths(Case):
             for job in "ab":
                 queue.push(job if tracked else None)
             lease = unique()
-            pop = (TENANT, "__QUEUE_MODE__", lease, 24, 24, 1 << 20, 30, False, "all", "", None, False, 1, 1)
+            pop = (TENANT, "__QUEUE_MODE__", lease, 24, 24, 1 << 20, 30, False, "all", "", None, False, 1, 1, 0)
             self.assertEqual(self.compare_consume(queue, ([], [pop], [(queue.name, "Default")]),
                                                   "row('{24}', null, '{t}')", wait=True), ["_claim_new_messages"])
             self.assertEqual(self.compare_result(queue, first["partitionId"], lease, 1), ["_complete_run"])

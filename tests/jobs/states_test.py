@@ -152,13 +152,13 @@ class Combinations(Case):
         broker.post("/push", items=[queue.item(job) for job in "jk"])
         message, _ = queue.pop()
         leases = [message["leaseId"], "unknown"]
-        self.assertEqual(broker.post("/lease/check", leaseIds=leases), {"cancelled": []})
+        self.assertEqual(broker.post("/lease/check", leaseIds=leases)["cancelled"], [])
         self.assert_has(queue.cancel(), state="cancelled", held=True, finishedAt=None)
         versions = f"select array_agg(xmin::text) from queen.log_runs where partition_id in {queue.partitions}"
         before = broker.sql(versions)
         for caller, cancelled in [(broker.using("produce-consume", [queue.name]), [fence(message)]),
                                   (broker.using(tenant=str(uuid.uuid4())), [])]:
-            self.assertEqual(caller.post("/lease/check", leaseIds=leases), {"cancelled": cancelled})
+            self.assertEqual(caller.post("/lease/check", leaseIds=leases)["cancelled"], cancelled)
         self.assertEqual(broker.sql(versions), before)
         self.assertEqual(broker.status("POST", "/lease/check", leaseIds=["x"] * 1001), 413)
         for caller in broker.using("read-only"), broker.using(queues=["other"]):
@@ -168,7 +168,7 @@ class Combinations(Case):
             self.assertTrue(queue.job(wait="true", timeout=100)["held"])
             broker.ack(message, result=7)
             self.assert_has(result.result(), state="completed", held=False, result=7)
-        self.assertEqual(broker.post("/lease/check", leaseIds=leases), {"cancelled": []})
+        self.assertEqual(broker.post("/lease/check", leaseIds=leases)["cancelled"], [])
 
     def test_a_replay_skips_a_job_whose_id_is_in_use(self):
         queue = Queue(broker)

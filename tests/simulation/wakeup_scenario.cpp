@@ -24,12 +24,12 @@ DECLARE
         SELECT ROW(p_queue, p.name)::queen.candidate
         FROM queen.log_partitions p LEFT JOIN queen.log_consumers c ON c.partition_id = p.id
         WHERE p.queue_id = v_queue.id AND p.last_offset > coalesce(c.committed, -1));
-    v_pop   queen.pop := ROW(v_queue.tenant_id, '__QUEUE_MODE__', 'oracle', 1, 1, 1000000, 0, false, 'all', '', NULL,
-                             false, 1, cardinality(v_keys));
+    v_pop   queen.pop_v2 := ROW(v_queue.tenant_id, '__QUEUE_MODE__', 'oracle', 1, 1, 1000000, 0, false, 'all', '', NULL,
+                             false, 1, cardinality(v_keys), 0);
 BEGIN
     IF v_keys <> '{}' THEN
         SELECT v.partition INTO o_key
-        FROM queen.log_consume_v4('{}', ARRAY[v_pop], v_keys, NULL, false, NULL, false) r, unnest((r.result).verdicts) v
+        FROM queen.log_consume_v5('{}', ARRAY[v_pop], v_keys, NULL, false, NULL, false) r, unnest((r.result).verdicts) v
         WHERE v.state = 'took';
         RAISE SQLSTATE 'TUNDO';
     END IF;

@@ -1,4 +1,4 @@
-// The short paths of log_consume_v4 against the general functions.
+// The short paths of log_consume_v5 against the general functions.
 #include "sql/deliveries_fixture.hpp"
 
 #include <algorithm>
@@ -139,7 +139,8 @@ TEST_F(Consume, ASegmentIsSentOnceAndOnlyIfTheBrokerLacksItsContents) {
         return sql
             .query(
                 R"(select (segment).blob is not null from queen.log_segments g, tests.consume('{}',
-            array(select ($1, 'g', gen_random_uuid(), 1, 1, 999, 0, false, 'all', '', null, false, 1, 1)::queen.pop
+            array(select ($1, 'g', gen_random_uuid(), 1, 1, 999, 0, false, 'all', '', null, false,
+                          1, 1, 0)::queen.pop_v2
                   from generate_series(1, 2)), array[('q', 'p')::queen.candidate], false,
             uuid_send(g.partition_id) || int8send(g.base_offset) || timestamptz_send(g.created_at + $2::interval)
                 || timestamptz_send(pg_postmaster_start_time() - $3::interval))

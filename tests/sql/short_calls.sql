@@ -39,9 +39,9 @@ CREATE FUNCTION tests.pop(
     p_auto_ack boolean, p_bytes bigint = 67108864, p_first_candidate integer = 0, p_last_candidate integer = 0,
     p_mode text = 'all', p_from text = '', p_conflate boolean = NULL, p_skip_window boolean = false,
     p_tenant uuid = tests.tenant())
-RETURNS queen.pop LANGUAGE sql IMMUTABLE AS $$
+RETURNS queen.pop_v2 LANGUAGE sql IMMUTABLE AS $$
     SELECT ROW(p_tenant, p_group, p_worker, p_messages, p_max_partitions, p_bytes, p_lease_s, p_auto_ack, p_mode,
-               p_from, p_conflate, p_skip_window, p_first_candidate, p_last_candidate)::queen.pop
+               p_from, p_conflate, p_skip_window, p_first_candidate, p_last_candidate, 0)::queen.pop_v2
 $$;
 
 CREATE FUNCTION tests.completion(
@@ -114,16 +114,16 @@ BEGIN
         ORDER BY v.ordinality, c.ordinality);
 END $$;
 
--- log_consume_v4, with a row for each ack, claim and segment.
+-- log_consume_v5, with a row for each ack, claim and segment.
 CREATE FUNCTION tests.consume(
-    p_completions queen.completion[], p_pops queen.pop[], p_candidates queen.candidate[], p_wait boolean,
+    p_completions queen.completion[], p_pops queen.pop_v2[], p_candidates queen.candidate[], p_wait boolean,
     p_cached bytea, p_shared boolean = false)
 RETURNS TABLE (ack queen.ack_result, claim tests.claim_row, segment queen.claimed_segment)
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
     RETURN QUERY
     SELECT o.*
-    FROM queen.log_consume_v4(p_completions, p_pops, p_candidates, NULL, p_wait, p_cached, p_shared) r, LATERAL (
+    FROM queen.log_consume_v5(p_completions, p_pops, p_candidates, NULL, p_wait, p_cached, p_shared) r, LATERAL (
         SELECT unnest(r.acks), NULL::tests.claim_row, NULL::queen.claimed_segment
         UNION ALL
         SELECT NULL, unnest(tests.claim_rows(r.result)), NULL WHERE (r.result).limits IS NOT NULL
@@ -131,8 +131,8 @@ BEGIN
         SELECT NULL, NULL, r.segment WHERE (r.segment).partition_id IS NOT NULL) o;
 END $$;
 
--- The general claims without the short paths, with the settings that they inherit from log_consume_v4.
-CREATE FUNCTION tests.claims(p_pops queen.pop[], p_candidates queen.candidate[])
+-- The general claims without the short paths, with the settings that they inherit from log_consume_v5.
+CREATE FUNCTION tests.claims(p_pops queen.pop_v2[], p_candidates queen.candidate[])
 RETURNS tests.claim_row[] LANGUAGE plpgsql
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_memoize = off SET work_mem = '256MB' AS $$
@@ -169,7 +169,7 @@ BEGIN
 END $$;
 
 -- The general claim for one pop of the named partitions.
-CREATE FUNCTION tests.claim_list(p_queue text, p_names text[], p_pop queen.pop) RETURNS SETOF tests.claim_result
+CREATE FUNCTION tests.claim_list(p_queue text, p_names text[], p_pop queen.pop_v2) RETURNS SETOF tests.claim_result
 LANGUAGE plpgsql AS $$
 BEGIN
     p_pop.first_candidate := 1;
@@ -334,7 +334,7 @@ CREATE FUNCTION tests.claim_queue(
     p_auto_ack boolean = false, p_max_partitions integer = NULL, p_mode text = 'all',
     p_conflate boolean = NULL)
 RETURNS SETOF tests.claim_result LANGUAGE sql AS $$
-    SELECT * FROM tests.claim_results(tests.claim_rows(queen.log_claim_queue_v4(p_queue, tests.pop(
+    SELECT * FROM tests.claim_results(tests.claim_rows(queen.log_claim_queue_v5(p_queue, tests.pop(
         p_group, p_worker, p_messages, p_max_partitions, p_lease_s, p_auto_ack, p_mode => p_mode,
         p_conflate => p_conflate), 'full', true), true))
 $$;
@@ -344,7 +344,7 @@ CREATE FUNCTION tests.claim_labels(
     p_worker text, p_auto_ack boolean = false, p_max_partitions integer = NULL,
     p_mode text = 'all', p_conflate boolean = NULL)
 RETURNS SETOF tests.claim_result LANGUAGE sql AS $$
-    SELECT * FROM tests.claim_results(tests.claim_rows(queen.log_claim_labels_v4(p_namespace, p_task, tests.pop(
+    SELECT * FROM tests.claim_results(tests.claim_rows(queen.log_claim_labels_v5(p_namespace, p_task, tests.pop(
         p_group, p_worker, p_messages, p_max_partitions, p_lease_s, p_auto_ack, p_mode => p_mode,
         p_conflate => p_conflate), 'full'), true))
 $$;

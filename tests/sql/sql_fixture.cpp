@@ -118,7 +118,7 @@ std::string sql_row(std::string_view constructor, const std::vector<SqlArg>& arg
 
 std::string pops_and_candidates(const std::vector<BatchedPop>& pops) {
     std::vector<std::string> candidates;
-    const std::string rows = sql_array("queen.pop", pops, [&](const BatchedPop& pop) {
+    const std::string rows = sql_array("queen.pop_v2", pops, [&](const BatchedPop& pop) {
         const std::size_t first = candidates.size() + 1;
         for (const std::string& partition : pop.partitions) {
             candidates.push_back(sql_row("row", {"q", partition}));
@@ -183,7 +183,7 @@ std::string SqlTest::wildcard(const WildcardCall& what, SqlSession* session) {
     return (session != nullptr ? *session : sql)
         .query(
             "select (claim).partition || ':' || " + std::string(kSlice) +
-                " from tests.claim_results(tests.claim_rows(queen.log_claim_queue_v4($1, "
+                " from tests.claim_results(tests.claim_rows(queen.log_claim_queue_v5($1, "
                 "tests.pop($2, $3, $4, $5, $6, $7, p_mode => $8, p_from => $9), 'full', true))) " +
                 kSlices + " order by 1",
             {what.queue, what.group, what.worker, what.budget, what.partitions, what.lease,

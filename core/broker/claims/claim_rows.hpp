@@ -61,7 +61,7 @@ struct PopRows {
     QUEEN_SQL_ROW(pop_result, limits, verdicts, claims)
 };
 
-/// A row of log_consume_v4. The first has the acks and the result, and each other one a segment.
+/// A row of log_consume_v5. The first has the acks and the result, and each other one a segment.
 struct ConsumedRow {
     std::vector<AckEffect> acks;
     std::optional<PopRows> result;

@@ -13,11 +13,11 @@ constexpr QueryOptions kRegisters{.lane = Lane::pop, .limit = StatementClass::se
 
 const Query<std::vector<ConsumedRow>(Text queue, ClaimTerms, Text extent, bool create)> kScanQueue{
     "pop_wildcard",
-    "select * from queen.log_with_segments_v3(queen.log_claim_queue_v4($1, $2, $3, $4, true))",
+    "select * from queen.log_with_segments_v3(queen.log_claim_queue_v5($1, $2, $3, $4, true))",
     kRegisters};
 const Query<std::vector<ConsumedRow>(Text ns, Text task, ClaimTerms, Text extent)> kScanLabels{
     "pop_discover",
-    "select * from queen.log_with_segments_v3(queen.log_claim_labels_v4($1, $2, $3, $4))",
+    "select * from queen.log_with_segments_v3(queen.log_claim_labels_v5($1, $2, $3, $4))",
     kRegisters};
 
 const Query<void(Tenant, Text queue, Text partition, Text ns, Text task, Text group, Text mode,

@@ -22,12 +22,13 @@ struct ClaimTerms {
     store::Text subscription_mode;
     std::string subscription_from;
     std::optional<bool> conflate;
-    bool skip_window = false; ///< the source has already waited for windowBuffer
+    std::int32_t max_deliveries = 0; ///< see PopRequest
+    bool skip_window = false;        ///< the source has already waited for windowBuffer
     std::int32_t first_candidate = 0, last_candidate = 0; ///< set by ConsumerBatches
     bool wants_load = false; ///< also read CandidateState::backlog and CandidateState::running
-    QUEEN_SQL_ROW(pop, tenant, consumer_group, lease, messages, partitions, bytes, lease_seconds,
+    QUEEN_SQL_ROW(pop_v2, tenant, consumer_group, lease, messages, partitions, bytes, lease_seconds,
                   auto_ack, subscription_mode, subscription_from, conflate, skip_window,
-                  first_candidate, last_candidate)
+                  first_candidate, last_candidate, max_deliveries)
 };
 
 /// What a claim does with the count of a partition whose cursor stays locked; see StuckCursors.

@@ -42,7 +42,7 @@ using Consume = Query<std::vector<ConsumedRow>(
 
 // These differ only in their metrics and priority.
 constexpr const char* kConsumeText =
-    "select * from queen.log_consume_v4($1, $2, $3, $4, $5, $6, $7, $8)";
+    "select * from queen.log_consume_v5($1, $2, $3, $4, $5, $6, $7, $8)";
 const Consume kPopList{"pop_list", kConsumeText, {.lane = Lane::pop}};
 const Consume kListWithBacklogs{"pop_list_backlog", kConsumeText, {.lane = Lane::pop}};
 const Consume kPinned{"pop_specific", kConsumeText, {.lane = Lane::pop}};

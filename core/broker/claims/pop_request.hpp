@@ -30,6 +30,8 @@ struct PopRequest {
     std::string consumer_labels{};       ///< see plugin::Labels
     bool dates_lost_deliveries = true;   ///< see date_lost_deliveries()
     std::chrono::milliseconds gather{0}; ///< the longest hold that it allows; see GatheringGroup
+    /// In a queue without maxDeliveries, this many expired leases end a message; 0 for no limit.
+    std::int32_t max_deliveries = 0;
 };
 
 } // namespace queen::broker

@@ -56,9 +56,10 @@ Task<BulkResult> delete_letters(Engine& engine, std::string_view tenant,
 
 Task<BulkResult> replay_dead_letters(Engine& engine, std::string_view tenant,
                                      const DeadLetterPage& page, const Recipients& recipients) {
-    return change_page(engine, tenant, page, [&engine, tenant, &recipients](const auto& ids) {
-        return engine.replayer.replay_all(tenant, ids, recipients);
-    });
+    return change_page(
+        engine, tenant, page, [&engine, tenant, &page, &recipients](const auto& ids) {
+            return engine.replayer.replay_all(tenant, ids, recipients, page.ids.empty());
+        });
 }
 
 Task<BulkResult> delete_dead_letters(Engine& engine, std::string_view tenant,

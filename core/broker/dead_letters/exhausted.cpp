@@ -42,7 +42,6 @@ std::vector<Offset> exhausted_offsets(const ClaimedPartition& batch) {
 std::vector<AckItem> acks_of(const Exhausted& messages, AckStatus status,
                              std::span<const std::string> errors, const Cipher* cipher) {
     std::vector<AckItem> items;
-    std::string decrypted;
     for (const ClaimedSegment& segment : messages.batch.segments) {
         const auto decoded = segment.decode();
         for (std::uint32_t i = 0; i < segment.take; ++i) {
@@ -55,10 +54,7 @@ std::vector<AckItem> acks_of(const Exhausted& messages, AckStatus status,
             item.redriven = status == AckStatus::completed;
             item.error_type = last_error.empty() ? "MaxDeliveriesReached" : "";
             if (const Frame* frame = decoded ? (*decoded)->at(segment.start + i) : nullptr) {
-                if (const auto payload =
-                        decrypt(frame->payload, frame->encrypted, cipher, decrypted)) {
-                    item.task = JobFields::of_members(detach_headers(*payload).options).task;
-                }
+                item.task = task_of(*frame, cipher);
             }
             if (status == AckStatus::dlq) {
                 item.error = "maxDeliveries reached after " + std::to_string(segment.attempt) +

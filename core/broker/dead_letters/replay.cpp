@@ -2,6 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "base/text/text.hpp"
+#include "broker/enqueue/conflicts.hpp"
 #include "broker/long_polling/announce.hpp"
 #include "broker/messages/message_view.hpp"
 #include "broker/push/append.hpp"
@@ -55,16 +56,8 @@ const Query<std::vector<MoveResult>(std::vector<ReplayedFrame>, std::vector<Segm
 from queen.log_dlq_move_v5($1, $2, $3, $4))sql" QUEEN_REPLICATED,
         {.growth = Growth::data}};
 
-/// Whether the broker itself made the dead letter, as it does for a timer. Its message was never in
-/// a queue and so has no offset; the name alone could also be that of a client's group.
-bool is_internal(const DeadLetter& letter) {
-    const std::string& group = letter.group;
-    return letter.offset < Offset{0} && group != kQueueModeGroup && group.size() > 4 &&
-           group.starts_with("__") && group.ends_with("__");
-}
-
 Result<void> check_replayable(std::string_view tenant, const DeadLetter& letter, const Replay& to) {
-    if (is_internal(letter)) {
+    if (letter.timer_key) {
         return fail(Errc::conflict,
                     "a dead letter of " + letter.group + " is not replayed: schedule it again");
     }
@@ -393,7 +386,7 @@ Task<Replay> Replayer::replay_one(std::string_view tenant, DeadLetter letter, Re
 }
 
 Task<BulkResult> Replayer::replay_all(std::string_view tenant, std::span<const Uuid> ids,
-                                      Recipients recipients) {
+                                      Recipients recipients, bool skips_conflicts) {
     const ReplayTarget target{{}, {}, std::move(recipients)};
     BulkResult result;
     while (!ids.empty() && !result.error) {
@@ -407,6 +400,15 @@ Task<BulkResult> Replayer::replay_all(std::string_view tenant, std::span<const U
         const auto next = cut == letters->end() ? wanted.end() : std::ranges::find(wanted, cut->id);
         ids = ids.subspan(static_cast<std::size_t>(next - wanted.begin()));
         letters->erase(cut, letters->end());
+        std::erase_if(*letters, [&](const DeadLetter& letter) {
+            const bool skipped =
+                skips_conflicts && letter.group == kConflictGroup && letter.offset < Offset{0};
+            if (skipped) {
+                result.skipped.emplace_back(
+                    letter.id, "its id belongs to a job of another task; replay it by its own id");
+            }
+            return skipped;
+        });
         Batch batch(*this, tenant, std::move(*letters), target);
         QUEEN_AWAIT(const auto replays, batch.run());
         for (const Replay& one : replays) {

@@ -81,8 +81,9 @@ public:
                                std::optional<Recipients> recipients);
     /// Replays dead letters in batches, in order. Stops at the first failure, so that a retry keeps
     /// the order.
+    /// @param skips_conflicts leaves the jobs that have lost their ids; see enqueue/conflicts.hpp
     Task<BulkResult> replay_all(std::string_view tenant, std::span<const Uuid> ids,
-                                Recipients recipients);
+                                Recipients recipients, bool skips_conflicts = false);
 
 private:
     class Batch;

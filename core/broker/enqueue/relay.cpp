@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <ranges>
 
 namespace queen::broker {
 namespace {
@@ -36,22 +37,33 @@ StagingTarget target_of(const PushSegment& segment) {
     return {segment.tenant, segment.queue, segment.partition};
 }
 
+PushItem item_of(const StagingTarget& target, const StagedMessage& message) {
+    return {.queue = target.queue,
+            .partition = target.partition,
+            .transaction_id = message.transaction_id,
+            .payload = message.payload,
+            .headers = message.headers,
+            .deduplicate = !message.transaction_id.empty(),
+            .job = message.job,
+            .debounce = message.debounce,
+            .at = message.deliver_at};
+}
+
 std::vector<PushItem> items_of(const StagingTarget& target,
                                std::span<const StagedMessage> messages) {
-    std::vector<PushItem> items;
-    items.reserve(messages.size());
-    for (const StagedMessage& message : messages) {
-        items.push_back({.queue = target.queue,
-                         .partition = target.partition,
-                         .transaction_id = message.transaction_id,
-                         .payload = message.payload,
-                         .headers = message.headers,
-                         .deduplicate = !message.transaction_id.empty(),
-                         .job = message.job,
-                         .debounce = message.debounce,
-                         .at = message.deliver_at});
-    }
-    return items;
+    return messages | std::views::transform(std::bind_front(item_of, std::cref(target))) |
+           std::ranges::to<std::vector>();
+}
+
+/// Whether a duplicate stays in the table until the task of its original is known.
+bool may_conflict(const StagedMessage& message) {
+    return !message.job.task.empty();
+}
+
+StagedDuplicate duplicate_of(const StagedPartition& partition, const StagedMessage& message,
+                             OriginalPlace place) {
+    return {message.id, partition.target.tenant, item_of(partition.target, message),
+            std::move(place), partition.encrypted};
 }
 
 } // namespace
@@ -157,6 +169,7 @@ Task<Result<Relay::Progress>> Relay::relay_once(std::vector<StagingTarget> skipp
 
     std::vector<Packed> batch;
     last_queues_.clear();
+    duplicates_.clear();
     for (const StagedPartition& partition : staged.partitions) {
         last_queues_.push_back({partition.target.tenant, partition.target.queue, {}});
         if (partition.encrypted && with_.cipher == nullptr) {
@@ -178,6 +191,9 @@ Task<Result<Relay::Progress>> Relay::relay_once(std::vector<StagingTarget> skipp
         QUEEN_TRY(const Progress waited, append(to_wait_for, AppendMode::waiting, left));
         progress = std::max(progress, waited);
     }
+    if (!duplicates_.empty()) {
+        QUEEN_RUN(reject_duplicates());
+    }
     co_return std::max(progress, staged.truncated ? Progress::more : Progress::caught_up);
 }
 
@@ -185,10 +201,10 @@ Task<Result<Relay::Progress>> Relay::relay_once(std::vector<StagingTarget> skipp
 Task<> Relay::schedule(const StagedPartition& partition) {
     std::vector<PushItem> items = items_of(partition.target, partition.delayed);
     const PushLayout layout = lay_out(items, ids_);
-    std::vector<std::int64_t> rows;
+    std::vector<DelayedRow> rows;
     std::vector<TimerOp> timers;
     for (std::size_t i = 0; i < items.size(); ++i) {
-        rows.push_back(partition.delayed[i].id);
+        rows.push_back({partition.delayed[i].id, may_conflict(partition.delayed[i])});
         timers.push_back(timer_for(items[i], layout.slots[i].message_id));
     }
     const std::string& tenant = partition.target.tenant;
@@ -203,6 +219,14 @@ Task<> Relay::schedule(const StagedPartition& partition) {
         co_return;
     }
     with_.timers.notify_driver(*verdicts);
+    // If another broker has taken a row, the verdicts do not match, and the next round repeats
+    // this.
+    for (std::size_t i = 0; i < rows.size() && verdicts->size() == rows.size(); ++i) {
+        if (rows[i].keeps_duplicate && !(*verdicts)[i].set()) {
+            duplicates_.push_back(
+                duplicate_of(partition, partition.delayed[i], {.timer_key = timers[i].key}));
+        }
+    }
     const std::lock_guard lock(mutex_);
     stats_.relayed += verdicts->size();
 }
@@ -218,8 +242,8 @@ Relay::Packed Relay::pack(const StagedPartition& partition) {
         framed.resize(items.size());
         std::iota(framed.begin(), framed.end(), std::size_t{0});
     }
-    Packed packed{
-        packer_.pack(target.tenant, layout.groups.front(), items, layout, partition.encrypted), {}};
+    Packed packed{&partition, packer_.pack(target.tenant, layout.groups.front(), items, layout,
+                                           partition.encrypted)};
     packed.segment.repeats_ids = keep_repeats;
     if (with_.dedup != nullptr && !keep_repeats) {
         packed.segment.verified =
@@ -227,10 +251,12 @@ Relay::Packed Relay::pack(const StagedPartition& partition) {
                                 packed.segment.hashes, packed.segment.generated_ids);
     }
     for (std::size_t i = 0; i < items.size(); ++i) {
-        const auto frame =
-            std::ranges::lower_bound(framed, keep_repeats ? i : layout.slots[i].leader);
-        packed.rows.push_back(
-            {partition.messages[i].id, 0, static_cast<std::int32_t>(frame - framed.begin())});
+        const std::size_t leader = keep_repeats ? i : layout.slots[i].leader;
+        // A row of another task does not share the frame. The next round finds it a duplicate.
+        if (items[i].job.task == items[leader].job.task) {
+            const auto frame = std::ranges::lower_bound(framed, leader) - framed.begin();
+            packed.rows.push_back({&partition.messages[i], static_cast<std::uint32_t>(frame)});
+        }
     }
     return packed;
 }
@@ -247,8 +273,9 @@ Task<Result<Relay::Progress>> Relay::append(std::span<const Packed> batch, Appen
         std::vector<StagedRow> rows;
         for (const Packed& packed : part) {
             segments.push_back(packed.segment);
-            for (const StagedRow& row : packed.rows) {
-                rows.push_back({row.id, static_cast<std::int32_t>(segments.size()), row.frame});
+            for (const auto& [message, frame] : packed.rows) {
+                rows.push_back({message->id, static_cast<std::int32_t>(segments.size()),
+                                may_conflict(*message) ? -1 : static_cast<std::int32_t>(frame)});
             }
         }
         QUEEN_AWAIT(const auto outcomes, append_staged(with_.database, rows, segments, mode));
@@ -300,6 +327,7 @@ Relay::Progress Relay::apply(std::span<const Packed> batch, std::span<const Push
         case Status::duplicate:
             learn();
             with_.activity.push.duplicates.add(outcome.repeats.size());
+            note_duplicates(batch[i], outcome);
             progress = Progress::more;
             break;
         case Status::deferred:
@@ -332,6 +360,32 @@ Relay::Progress Relay::apply(std::span<const Packed> batch, std::span<const Push
         with_.announcer.arrived(queue.first, queue.second, plugin::Origin::push, arrivals);
     }
     return progress;
+}
+
+void Relay::note_duplicates(const Packed& packed, const PushOutcome& outcome) {
+    const auto places = original_places(packed.segment, outcome);
+    for (const auto& [message, frame] : packed.rows) {
+        const auto repeat =
+            std::ranges::lower_bound(outcome.repeats, frame, {}, &PushOutcome::Repeat::frame);
+        if (may_conflict(*message) && repeat != outcome.repeats.end() && repeat->frame == frame) {
+            const auto& place = places[static_cast<std::size_t>(repeat - outcome.repeats.begin())];
+            duplicates_.push_back(duplicate_of(*packed.partition, *message, place));
+        }
+    }
+}
+
+Task<> Relay::reject_duplicates() {
+    QUEEN_AWAIT(const auto rejected, broker::reject_duplicates(with_.database, with_.originals,
+                                                               with_.cipher, duplicates_));
+    if (!rejected) {
+        for (const StagedDuplicate& one : duplicates_) {
+            set_aside({std::string(one.tenant), one.item.queue, one.item.partition}, kAfterFailure,
+                      rejected.error().message);
+        }
+    } else if (*rejected > 0) {
+        with_.warn(std::to_string(*rejected) + " enqueued jobs have become dead letters, because "
+                                               "their ids belong to jobs of other tasks");
+    }
 }
 
 void Relay::set_aside(StagingTarget target, std::chrono::seconds time, std::string_view reason) {

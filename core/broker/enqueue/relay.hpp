@@ -1,7 +1,7 @@
 #pragma once
 #include "base/workers.hpp"
+#include "broker/enqueue/conflicts.hpp"
 #include "broker/enqueue/staging.hpp"
-#include "broker/push/segment_packer.hpp"
 #include "model/segment.hpp"
 
 #include <map>
@@ -22,8 +22,9 @@ class WorkProbe;
 /// Moves the messages of queen.enqueue from the staging table into their partitions. Every broker
 /// runs one. The database lets one of them append a row, and keeps their order.
 ///
-/// A row leaves the table only in the transaction that stores it. A partition that cannot be
-/// written is set aside for a while, with all its rows, so that the other partitions go on.
+/// A row leaves the table only in the transaction that stores it, or as a duplicate. A partition
+/// that cannot be written is set aside for a while, with all its rows, so that the other partitions
+/// go on.
 ///
 /// Locks: `mutex_` is a leaf.
 /// @thread stats(): any. The rest: worker, one task at a time.
@@ -33,6 +34,7 @@ public:
         store::Database& database;
         Announcer& announcer;
         Timers& timers;
+        Originals& originals;
         metrics::Activity& activity;
         Ticker& ticker;
         Workers& workers;
@@ -77,8 +79,13 @@ public:
 private:
     /// A partition's messages, ready to be appended.
     struct Packed {
+        struct Row {
+            const StagedMessage* message;
+            std::uint32_t frame;
+        };
+        const StagedPartition* partition;
         PushSegment segment;
-        std::vector<StagedRow> rows; ///< without their segment number
+        std::vector<Row> rows{};
     };
 
     Task<SteadyTime> run_round(WorkProbe& probe, std::stop_token stop);
@@ -90,6 +97,8 @@ private:
                                   std::vector<Packed>& to_wait_for);
     Progress apply(std::span<const Packed> batch, std::span<const PushOutcome> outcomes,
                    std::vector<Packed>& to_wait_for);
+    void note_duplicates(const Packed& packed, const PushOutcome& outcome);
+    Task<> reject_duplicates();
     void set_aside(StagingTarget target, std::chrono::seconds time, std::string_view reason);
     void report_failure(const std::string& line);
 
@@ -100,8 +109,9 @@ private:
     std::map<StagingTarget, SteadyTime> set_aside_; ///< until when
     SteadyTime next_measurement_{}, next_warning_{}, in_use_until_{};
     SteadyTime next_overtaking_ = SteadyTime::min();
-    std::vector<StagingTarget> last_queues_; ///< of the latest batch
-    bool idle_ = true;                       ///< the last round found nothing
+    std::vector<StagingTarget> last_queues_;  ///< of the latest batch
+    std::vector<StagedDuplicate> duplicates_; ///< of the current batch, to which they refer
+    bool idle_ = true;                        ///< the last round found nothing
 
     mutable std::mutex mutex_;
     Stats stats_;

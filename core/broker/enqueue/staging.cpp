@@ -57,10 +57,9 @@ const Query<Relayed(std::span<const StagedRow>, std::vector<SegmentArgument>, bo
                   "'100ms') r offset 0) a",
                   {.lane = Lane::push, .growth = Growth::data}};
 
-const Query<std::vector<TimerRow>(Tenant, std::span<const std::int64_t>,
-                                  std::vector<TimerArgument>)>
+const Query<std::vector<TimerRow>(Tenant, std::span<const DelayedRow>, std::vector<TimerArgument>)>
     kScheduleStaged{"staged_schedule",
-                    "select s from queen.log_staged_schedule_v2($1, $2, $3) s",
+                    "select s from queen.log_staged_schedule_v2($1, $2, $4, $3) s",
                     {.lane = Lane::push, .growth = Growth::data}};
 
 const Query<StagingBacklog()> kBacklog{
@@ -129,7 +128,7 @@ append_staged(Database& database, std::span<const StagedRow> rows,
 }
 
 Task<Result<std::vector<TimerVerdict>>> schedule_staged(Database& database, std::string_view tenant,
-                                                        std::span<const std::int64_t> rows,
+                                                        std::span<const DelayedRow> rows,
                                                         std::span<const TimerOp> timers) {
     QUEEN_TRY(
         auto results,

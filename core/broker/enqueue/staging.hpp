@@ -62,7 +62,7 @@ Task<Result<StagedBatch>> read_staged(store::Database& database, std::int32_t me
 struct StagedRow {
     std::int64_t id;
     std::int32_t segment; ///< from 1
-    std::int32_t frame;   ///< from 0
+    std::int32_t frame;   ///< from 0; with -1, the row stays if it is a duplicate
     QUEEN_SQL_ROW(staged_frame, id, segment, frame)
 };
 
@@ -73,11 +73,16 @@ Task<Result<std::optional<std::vector<PushOutcome>>>>
 append_staged(store::Database& database, std::span<const StagedRow> rows,
               std::span<const PushSegment> segments, AppendMode mode);
 
+struct DelayedRow {
+    std::int64_t id;
+    bool keeps_duplicate; ///< the row stays if it is a duplicate
+};
+
 /// Replaces staged rows with timers in one transaction, and skips those that are gone.
 /// @param timers staged by Timers::stage(), one for each row
 Task<Result<std::vector<TimerVerdict>>> schedule_staged(store::Database& database,
                                                         std::string_view tenant,
-                                                        std::span<const std::int64_t> rows,
+                                                        std::span<const DelayedRow> rows,
                                                         std::span<const TimerOp> timers);
 
 struct StagingBacklog {

@@ -67,10 +67,6 @@ const Query<std::optional<RescheduledJob>(Tenant, Text queue, Text id, DueTime)>
     "job_reschedule",
     "select * from queen.reschedule_job_v1($1, $2, $3, $4, $5)" QUEEN_REPLICATED,
     {.lane = Lane::ack}};
-const Query<std::vector<CancelledJob>(Tenant, std::span<const std::string> leases)> kCancelledJobs{
-    "cancelled_jobs",
-    "select * from queen.cancelled_jobs_v1($1, $2)",
-    {.lane = Lane::pop, .repeat = Repeat::once}};
 const Query<bool()> kForgetStep{"forget_step", "select queen.forget_step_v1()"};
 
 /// A client would take a missing result for null, so only the other values may be left out.
@@ -182,11 +178,6 @@ Task<Result<std::string>> reschedule_job(Engine& engine, JobName job, DueTime du
     engine.timers.notify_driver_in(std::chrono::milliseconds(moved->due_in_ms));
     announce_freed(engine, job, moved->partition);
     QUEEN_RETURN(read_job(engine, job));
-}
-
-Task<Result<std::vector<CancelledJob>>> cancelled_jobs(Engine& engine, std::string_view tenant,
-                                                       std::span<const std::string> leases) {
-    return engine.database.run(kCancelledJobs(tenant, leases).owned_by(tenant));
 }
 
 Task<Result<bool>> forget_expired(Database& database) {

@@ -47,15 +47,6 @@ Task<Result<std::string>> retry_job(Engine& engine, JobName job);
 /// Gives a job that waits for a time another one. @errors conflict, invalid_argument
 Task<Result<std::string>> reschedule_job(Engine& engine, JobName job, DueTime due);
 
-struct CancelledJob {
-    std::size_t lease; ///< its position, from 1
-    Uuid partition_id;
-    Offset offset;
-};
-/// The cancelled jobs that these leases hold. It writes nothing.
-Task<Result<std::vector<CancelledJob>>> cancelled_jobs(Engine& engine, std::string_view tenant,
-                                                       std::span<const std::string> leases);
-
 /// Deletes one batch of old jobs, dead letters and keys of delayed messages.
 /// @return whether there may be more
 Task<Result<bool>> forget_expired(store::Database& database);

@@ -33,7 +33,7 @@ struct DeadLetter {
     std::optional<WallTime> created_at; ///< of the message
     WallTime failed_at{};
     /// Set for a timer that failed. `partition` is then its destination, and `partition_id` is the
-    /// id of its queue.
+    /// id of its queue, as for any message that was never appended.
     std::optional<std::string> timer_key;
     std::optional<std::string> job_id, task, error_type;
 };

@@ -83,7 +83,8 @@ ClaimTerms Poll::terms() const {
             .auto_ack = request.auto_ack,
             .subscription_mode = request.subscription.sql_mode(),
             .subscription_from = request.subscription.sql_from(),
-            .conflate = request.conflation};
+            .conflate = request.conflation,
+            .max_deliveries = request.max_deliveries};
 }
 
 Task<Result<ClaimResult>> Poll::claim(Task<Result<ClaimResult>> statement) {

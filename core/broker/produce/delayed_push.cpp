@@ -6,6 +6,7 @@
 #include "broker/transactions/transaction.hpp"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace queen::broker {
@@ -23,6 +24,18 @@ Task<Result<std::vector<TimerVerdict>>> set_timers(Engine& engine, const PushReq
     QUEEN_RETURN(engine.timers.apply(request.tenant, request.producer_sub, ops));
 }
 
+/// The first of the items, as many as one statement takes. A statement applies its timers in the
+/// order of their keys, so an item that repeats a job id waits for the next one.
+std::span<const std::size_t> next_statement(const std::vector<PushItem>& all,
+                                            std::span<const std::size_t> items) {
+    items = items.first(std::min(kTimersPerStatement, items.size()));
+    std::set<std::pair<std::string_view, std::string_view>> jobs;
+    return {items.begin(), std::ranges::find_if(items, [&](std::size_t i) {
+                return !all[i].job.id.empty() && all[i].debounce.key.empty() &&
+                       !jobs.emplace(all[i].queue, all[i].job.id).second;
+            })};
+}
+
 /// Stores a request in which every item is delayed.
 Task<PushResults> schedule(Engine& engine, PushRequest& request) {
     static Uuid7 ids;
@@ -32,14 +45,16 @@ Task<PushResults> schedule(Engine& engine, PushRequest& request) {
         distinct.insert(distinct.end(), group.items.begin(), group.items.end());
     }
     PushResults results(request.items.size());
-    for (std::size_t first = 0; first < distinct.size(); first += kTimersPerStatement) {
-        const auto items = std::span(distinct).subspan(
-            first, std::min(kTimersPerStatement, distinct.size() - first));
+    for (std::span<const std::size_t> left = distinct; !left.empty();) {
+        const auto items = next_statement(request.items, left);
+        left = left.subspan(items.size());
         std::vector<TimerOp> ops;
         for (const std::size_t i : items) {
             ops.push_back(timer_for(request.items[i], layout.slots[i].message_id));
         }
         QUEEN_AWAIT(const auto verdicts, set_timers(engine, request, ops));
+        std::vector<Duplicate> duplicates;
+        std::vector<PushItemResult*> unresolved;
         for (std::size_t n = 0; n < items.size(); ++n) {
             PushItemResult& result = results[items[n]];
             if (!verdicts) {
@@ -50,18 +65,17 @@ Task<PushResults> schedule(Engine& engine, PushRequest& request) {
                 result.message_id = ops[n].message_id;
             } else { // a resend or an unfinished job, or the original is being appended right now
                 result.status = PushStatus::duplicate;
+                duplicates.push_back(
+                    {request.tenant, &request.items[items[n]], {.timer_key = ops[n].key}});
+                unresolved.push_back(&result);
             }
         }
-    }
-    for (std::size_t i = 0; i < results.size(); ++i) {
-        if (const std::size_t leader = layout.slots[i].leader; leader != i) {
-            results[i] = results[leader];
-            if (results[i].status == PushStatus::queued) {
-                results[i].status = PushStatus::duplicate;
-            }
+        QUEEN_AWAIT(auto originals, engine.originals.find(duplicates));
+        for (std::size_t n = 0; n < originals.size(); ++n) {
+            set_original(*unresolved[n], std::move(originals[n]));
         }
-        results[i].transaction_id = std::move(request.items[i].transaction_id);
     }
+    finish_results(results, request.items, layout);
     co_return results;
 }
 

@@ -48,13 +48,14 @@ void mark_stored(FlushQueue::Flush& flush, FlushQueue::Segment& segment,
 
 /// The other messages stay in the segment and are sent again.
 void remove_duplicates(FlushQueue::Flush& flush, FlushQueue::Segment& segment,
-                       const PushOutcome& outcome) {
+                       const PushSegment& sent, const PushOutcome& outcome) {
+    const auto places = original_places(sent, outcome);
     std::size_t frames = 0;
     std::size_t left = 0;
     for (auto next = segment.parts.begin(); next != segment.parts.end();) {
         const auto part = next++;
         part->job->set_duplicates(part->group, std::exchange(frames, frames + part->size()),
-                                  outcome);
+                                  outcome, places);
         left += part->size();
         if (part->size() == 0) {
             flush.finished.splice(flush.finished.end(), segment.parts, part);
@@ -101,8 +102,8 @@ Task<PushResults> GroupCommit::store(PushRequest& request) {
         }
         resume();
     }));
-    if (auto reads = job.read_original_ids(with_.segments); !reads.empty()) {
-        QUEEN_RUN(when_all(std::move(reads)));
+    if (job.has_duplicates()) {
+        QUEEN_RUN(job.read_originals(with_.originals));
     }
     auto results = job.take_results();
     count(with_.activity, request, results);
@@ -226,7 +227,7 @@ void GroupCommit::apply(Flush& flush, Partition& partition, const PushSegment& s
         break;
     case Status::duplicate:
         learn();
-        remove_duplicates(flush, segment, outcome);
+        remove_duplicates(flush, segment, sent, outcome);
         break;
     case Status::deferred:
         // Without new hashes for the cache, the database has to compare and index the rest.

@@ -22,7 +22,7 @@ public:
         std::span<const PushSegment>, AppendMode)>;
     struct Dependencies {
         Append append; ///< see append_segments()
-        Segments& segments;
+        Originals& originals;
         Announcer& announcer;
         Encryption& encryption;
         metrics::Activity& activity;

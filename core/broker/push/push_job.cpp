@@ -1,10 +1,7 @@
 #include "broker/push/push_job.hpp"
 
-#include "broker/segments.hpp"
-#include "model/frame.hpp"
-#include "model/segment.hpp"
-
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 namespace queen::broker {
@@ -37,8 +34,8 @@ void PushJob::set_failed(std::size_t group, const Error& error) {
     }
 }
 
-void PushJob::set_duplicates(std::size_t group, std::size_t first_frame,
-                             const PushOutcome& outcome) {
+void PushJob::set_duplicates(std::size_t group, std::size_t first_frame, const PushOutcome& outcome,
+                             std::span<const OriginalPlace> places) {
     auto& items = layout_.groups[group].items;
     for (auto repeat = std::ranges::lower_bound(outcome.repeats, first_frame, {},
                                                 &PushOutcome::Repeat::frame);
@@ -47,59 +44,29 @@ void PushJob::set_duplicates(std::size_t group, std::size_t first_frame,
         results_[item] = {.status = PushStatus::duplicate};
         if (repeat->first >= Offset{0}) {
             results_[item].offset = repeat->first;
-            duplicates_[group].push_back({outcome.partition_id, repeat->first, item});
         }
+        const auto& place = places[static_cast<std::size_t>(repeat - outcome.repeats.begin())];
+        duplicates_[group].push_back({request_.tenant, &request_.items[item], place});
     }
     std::erase_if(items,
                   [this](std::size_t i) { return results_[i].status == PushStatus::duplicate; });
 }
 
-std::vector<Task<>> PushJob::read_original_ids(Segments& segments) {
-    std::vector<Task<>> reads;
-    for (auto& duplicates : duplicates_) {
-        if (!duplicates.empty()) {
-            reads.push_back(resolve(segments, std::move(duplicates)));
-        }
-    }
-    return reads;
+bool PushJob::has_duplicates() const {
+    return std::ranges::any_of(duplicates_, [](const auto& group) { return !group.empty(); });
 }
 
-/// Reads one stored segment at a time, from the last duplicate to the first. An id stays all zeros
-/// if its segment has been deleted or cannot be read.
-Task<> PushJob::resolve(Segments& segments, std::vector<Duplicate> duplicates) {
-    std::sort(duplicates.begin(), duplicates.end());
-    while (!duplicates.empty()) {
-        const auto partition_id = duplicates.back().partition_id;
-        QUEEN_AWAIT(const auto read, segments.at(partition_id, duplicates.back().original));
-        if (!read || !*read) {
-            co_return; // retention deletes older segments first
-        }
-        const StoredSegment& segment = **read;
-        const auto decoded = decode_segment(segment.blob);
-        do {
-            const auto& duplicate = duplicates.back();
-            const auto index =
-                static_cast<std::size_t>(duplicate.original.value() - segment.base.value());
-            if (const Frame* frame = decoded ? (*decoded)->at(index) : nullptr) {
-                results_[duplicate.item].message_id = frame->message_id;
-            }
-            duplicates.pop_back();
-        } while (!duplicates.empty() && duplicates.back().partition_id == partition_id &&
-                 duplicates.back().original >= segment.base);
+Task<> PushJob::read_originals(Originals& originals) {
+    const auto duplicates = std::ranges::to<std::vector>(std::views::join(duplicates_));
+    QUEEN_AWAIT(auto found, originals.find(duplicates));
+    for (std::size_t i = 0; i < found.size(); ++i) {
+        const auto item = static_cast<std::size_t>(duplicates[i].item - request_.items.data());
+        set_original(results_[item], std::move(found[i]));
     }
 }
 
 PushResults PushJob::take_results() {
-    for (std::size_t i = 0; i < results_.size(); ++i) {
-        // An id that is repeated inside the request shares the result of its first item.
-        if (const auto leader = layout_.slots[i].leader; leader != i) {
-            results_[i] = results_[leader];
-            if (results_[i].status == PushStatus::queued) {
-                results_[i].status = PushStatus::duplicate;
-            }
-        }
-        results_[i].transaction_id = std::move(request_.items[i].transaction_id);
-    }
+    finish_results(results_, request_.items, layout_);
     return std::move(results_);
 }
 

@@ -24,24 +24,18 @@ public:
     void set_stored(std::size_t group, Offset base, WallTime created_at);
     void set_failed(std::size_t group, const Error& error);
     /// Takes duplicates out of the group. Its first message was frame `first_frame` of the segment.
-    void set_duplicates(std::size_t group, std::size_t first_frame, const PushOutcome& outcome);
+    /// @param places see original_places()
+    void set_duplicates(std::size_t group, std::size_t first_frame, const PushOutcome& outcome,
+                        std::span<const OriginalPlace> places);
     /// Called once for each group, when its result is final. @return whether it was the last
     bool finish_group() { return --unfinished_ == 0; }
 
-    /// Returns tasks that give each duplicate the message id of its original.
-    std::vector<Task<>> read_original_ids(Segments& segments);
+    bool has_duplicates() const;
+    /// Gives each duplicate the message id and the task of its original.
+    Task<> read_originals(Originals& originals);
     PushResults take_results();
 
 private:
-    struct Duplicate {
-        Uuid partition_id;
-        Offset original;
-        std::size_t item;
-        friend auto operator<=>(const Duplicate&, const Duplicate&) = default;
-    };
-
-    Task<> resolve(Segments& segments, std::vector<Duplicate> duplicates);
-
     const SteadyTime arrived_;
     PushRequest& request_;
     PushLayout layout_;

@@ -2,7 +2,7 @@
 #pragma once
 #include "base/task.hpp"
 #include "broker/engine.hpp"
-#include "broker/push/segment_packer.hpp"
+#include "broker/push/originals.hpp"
 
 #include <memory>
 #include <optional>
@@ -36,9 +36,16 @@ struct PushItemResult {
     std::optional<Offset> offset; ///< if queued or a duplicate, and not delayed
     std::string error;
     Errc cause = Errc::internal;
-    WallTime created_at{}; ///< of its segment, if it was queued without a delay
+    WallTime created_at{};    ///< of its segment, if it was queued without a delay
+    std::string first_task{}; ///< of a duplicate that names a task: the original's, if it is known
 };
 using PushResults = std::vector<PushItemResult>;
+
+/// Completes the result of a duplicate. If its original is not known, the item fails.
+void set_original(PushItemResult& result, Result<Original> original);
+/// Gives each item that repeats an id inside the request the result of the first one, and moves the
+/// transaction ids from the items to their results.
+void finish_results(PushResults& results, std::vector<PushItem>& items, const PushLayout& layout);
 
 struct SpoolStatus {
     std::uint64_t messages = 0, bytes = 0, files = 0;       ///< waiting for replay

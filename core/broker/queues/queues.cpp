@@ -4,9 +4,13 @@
 #include "broker/groups/cursor_changes.hpp"
 #include "broker/long_polling/announce.hpp"
 #include "broker/pop/pop.hpp"
+#include "broker/push/encryption.hpp"
 #include "broker/spool/spool.hpp"
 #include "model/names.hpp"
+#include "model/segment.hpp"
 #include "store/database.hpp"
+
+#include <algorithm>
 
 namespace queen::broker {
 namespace {
@@ -27,11 +31,14 @@ const Query<Configured(Tenant, Text queue, Jsonb defaults, std::optional<Jsonb> 
                                    "queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
 const Query<Configured(Tenant, Text queue, Text owner, std::chrono::milliseconds retention,
                        Jsonb defaults, std::optional<Jsonb> options, bool may_change,
-                       std::optional<std::string> error, Declarer)>
+                       std::optional<std::string> error, Declarer,
+                       std::vector<Text> omitted_defaults)>
     kRepeatDeclaration{
         "repeat_declaration",
-        "select queen.repeat_declaration_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10), "
+        "select queen.repeat_declaration_v1($1, $2, $3, $4, $5 - $11, $6, $7, $8, $9, $10), "
         "queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
+const Query<std::vector<std::string>(Tenant, Text queue)> kUnadoptedSegments{
+    "unadopted_segments", "select * from queen.unadopted_segments_v1($1, $2)", kRead};
 const Query<Configured(Tenant, Text queue, Text owner)> kWithdrawDeclaration{
     "withdraw_declaration", "select queen.withdraw_declaration_v1($1, $2, $3), "
                             "queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
@@ -88,6 +95,23 @@ DeclarationResult announce_if_changed(Engine& engine, std::string_view tenant,
     return {announce(engine, tenant, queue, std::move(configured)), true};
 }
 
+/// The defaults that a first worker must not give a queue. Retention would delete messages that are
+/// not tasks, and a group that comes later may need those.
+Task<Result<std::vector<Text>>> unsafe_defaults(Engine& engine, std::string_view tenant,
+                                                std::string_view queue) {
+    QUEEN_TRY(const auto blobs, engine.database.run(kUnadoptedSegments(tenant, queue)));
+    const auto is_task = [&engine](const Frame& frame) {
+        return !task_of(frame, engine.encryption.cipher()).empty();
+    };
+    for (const std::string& blob : blobs) {
+        if (const auto segment = decode_segment(blob);
+            !segment || !std::ranges::all_of((*segment)->frames, is_task)) {
+            co_return std::vector<Text>{"retentionEnabled", "completedRetentionSeconds"};
+        }
+    }
+    co_return std::vector<Text>();
+}
+
 } // namespace
 
 void announce_configuration(Engine& engine, std::string_view tenant, std::string_view queue,
@@ -123,10 +147,11 @@ Task<Result<DeclarationResult>> repeat_declaration(Engine& engine, std::string_v
                                                    bool may_change) {
     const auto options =
         declaration.options ? std::optional<Jsonb>(*declaration.options) : std::nullopt;
+    QUEEN_TRY(const auto omitted, unsafe_defaults(engine, tenant, declaration.queue));
     QUEEN_TRY(auto configured, engine.database.run(kRepeatDeclaration(
                                    tenant, declaration.queue, declaration.owner,
                                    declaration.retention, declaration.defaults, options, may_change,
-                                   declaration.error, declaration.worker)));
+                                   declaration.error, declaration.worker, omitted)));
     co_return announce_if_changed(engine, tenant, declaration.queue, std::move(configured));
 }
 

@@ -1,7 +1,6 @@
 // Acks and lease extensions.
 #include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
-#include "broker/jobs/jobs.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/encryption.hpp"
 #include "http/messaging/ack_fields.hpp"
@@ -193,38 +192,6 @@ Response post_lease_changes(Call& call) {
     co_return reply;
 }
 
-Result<std::vector<std::string>> read_lease_ids(std::string_view body) {
-    constexpr std::size_t kMaxLeases = 1'000;
-    BodyObject root(body, {"leaseIds"});
-    std::vector<std::string> leases;
-    if (!root["leaseIds"].given()) {
-        root.reject("leaseIds is required");
-    }
-    root.each("leaseIds", kMaxLeases, [&](BodyValue id) -> Result<void> {
-        if (leases.emplace_back(read_lease_id(id.text())).empty()) {
-            return fail(Errc::invalid_argument, "a lease id must be a non-empty string");
-        }
-        return {};
-    });
-    return root.finish(std::move(leases));
-}
-
-Response post_lease_check(Call& call) {
-    QUEEN_TRY(const auto leases, bad_body(read_lease_ids(call.request().body)));
-    QUEEN_CHECK(check_leases(call, leases));
-    QUEEN_TRY(const auto jobs, broker::cancelled_jobs(call.engine(), call.tenant(), leases));
-    Reply reply;
-    json::Writer out(reply.body);
-    out.begin_object().key("cancelled").begin_array();
-    for (const broker::CancelledJob& job : jobs) {
-        out.begin_object().key("leaseId").string(leases.at(job.lease - 1));
-        out.key("partitionId").string(to_string(job.partition_id));
-        out.key("offset").integer(job.offset.value()).end_object();
-    }
-    out.end_array().end_object();
-    co_return reply;
-}
-
 constexpr Route kAckRoutes[] = {
     {.method = "POST",
      .pattern = "/api/v1/ack",
@@ -238,7 +205,6 @@ constexpr Route kAckRoutes[] = {
      .checks_body = true},
     {"POST", "/api/v1/lease/:leaseId/extend", Level::consume, post_extend, "renew failed"},
     {"POST", "/api/v1/lease/:leaseId/messages", Level::consume, post_lease_changes},
-    {"POST", "/api/v1/lease/check", Level::consume, post_lease_check},
 };
 
 } // namespace

@@ -43,7 +43,9 @@ Result<void> read_numbers(const Query& query, const settings::Settings& settings
     const auto lease = clamped(query, "leaseSeconds", 0, kMaxLeaseSeconds);
     const auto timeout = clamped(query, "timeout", 0, std::numeric_limits<std::int32_t>::max());
     const auto gather = clamped(query, "gather", 0, kMaxGatherMs);
-    for (const auto* number : {&batch, &partitions, &lease, &timeout, &gather}) {
+    const auto deliveries =
+        clamped(query, "maxDeliveries", 0, std::numeric_limits<std::int32_t>::max());
+    for (const auto* number : {&batch, &partitions, &lease, &timeout, &gather, &deliveries}) {
         if (!*number) {
             return fail(number->error());
         }
@@ -59,6 +61,7 @@ Result<void> read_numbers(const Query& query, const settings::Settings& settings
             .partitions = !*partitions && request.shape != broker::PopRequest::Shape::pinned};
     }
     request.lease_seconds = lease->value_or(0);
+    request.max_deliveries = deliveries->value_or(0);
     request.timeout = *timeout ? milliseconds{**timeout} : settings.pop.default_timeout;
     request.timeout = std::min(request.timeout, settings.limits.max_wait);
     request.gather = milliseconds{gather->value_or(0)};
@@ -206,21 +209,11 @@ Result<broker::PopRequest> read_next_pop(BodyValue next, std::string_view tenant
     if (!next.is(json::Kind::object)) {
         return fail(Errc::invalid_argument, "next is not an object");
     }
-    const BodyObject::Names names{"queue",
-                                  "partition",
-                                  "namespace",
-                                  "task",
-                                  "batch",
-                                  "partitions",
-                                  "wait",
-                                  "timeout",
-                                  "leaseSeconds",
-                                  "consumerId",
-                                  "consumerLabels",
-                                  "conflation",
-                                  "autopilot",
-                                  "subscriptionMode",
-                                  "subscriptionFrom"};
+    const BodyObject::Names names{
+        "queue",           "partition",      "namespace",  "task",         "batch",
+        "partitions",      "wait",           "timeout",    "leaseSeconds", "maxDeliveries",
+        "consumerId",      "consumerLabels", "conflation", "autopilot",    "subscriptionMode",
+        "subscriptionFrom"};
     BodyObject fields(next, names);
     Query::Parameters parameters{{"consumerGroup", std::string(group)}};
     for (const std::string_view name : names) {

@@ -44,6 +44,9 @@ std::string render(const std::vector<broker::PushItem>& items, const broker::Pus
         if (result.offset) {
             json::Writer(body += R"(,"offset":)").integer(result.offset->value());
         }
+        if (!result.first_task.empty()) {
+            json::Writer(body += R"(,"taskName":)").string(result.first_task);
+        }
         if (!result.error.empty()) {
             json::Writer(body += R"(,"error":)").string(result.error);
         }

@@ -6,6 +6,7 @@ namespace queen::http {
 std::span<const Route> push_routes();
 std::span<const Route> pop_routes();
 std::span<const Route> ack_routes();
+std::span<const Route> lease_check_routes();
 std::span<const Route> transaction_routes();
 std::span<const Route> resources_routes();
 std::span<const Route> search_routes();
@@ -40,17 +41,17 @@ std::span<const Route> all_routes() {
     static const std::vector<Route> kAll = [] {
         std::vector<Route> all;
         for (const auto routes : {
-                 push_routes(),        pop_routes(),       ack_routes(),
-                 transaction_routes(), resources_routes(), search_routes(),
-                 health_routes(),      metrics_routes(),   openapi_routes(),
-                 console_routes(),     messages_routes(),  dlq_routes(),
-                 bulk_replay_routes(), groups_routes(),    fetch_routes(),
-                 timers_routes(),      system_routes(),    analytics_routes(),
-                 traces_routes(),      kv_routes(),        streams_routes(),
-                 identity_routes(),    tenant_routes(),    job_routes(),
-                 many_jobs_routes(),   find_jobs_routes(), schedules_routes(),
-                 step_routes(),        limit_routes(),     delivery_log_routes(),
-                 worker_routes(),      output_routes(),
+                 push_routes(),         pop_routes(),         ack_routes(),
+                 lease_check_routes(),  transaction_routes(), resources_routes(),
+                 search_routes(),       health_routes(),      metrics_routes(),
+                 openapi_routes(),      console_routes(),     messages_routes(),
+                 dlq_routes(),          bulk_replay_routes(), groups_routes(),
+                 fetch_routes(),        timers_routes(),      system_routes(),
+                 analytics_routes(),    traces_routes(),      kv_routes(),
+                 streams_routes(),      identity_routes(),    tenant_routes(),
+                 job_routes(),          many_jobs_routes(),   find_jobs_routes(),
+                 schedules_routes(),    step_routes(),        limit_routes(),
+                 delivery_log_routes(), worker_routes(),      output_routes(),
              }) {
             all.insert(all.end(), routes.begin(), routes.end());
         }

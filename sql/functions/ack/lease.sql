@@ -18,6 +18,32 @@ BEGIN
     RETURN QUERY SELECT i, c.* FROM generate_subscripts(p_leases, 1) i, queen._cancelled_under(p_tenant, p_leases[i]) c;
 END $$;
 
+-- Those of a worker's partitions on which it should start no further message, each with its position in the parallel
+-- arrays. `ended` says that the lease no longer holds the partition; otherwise its queue is paused, or its key is held.
+CREATE OR REPLACE FUNCTION queen.stopped_partitions_v1(p_tenant uuid, p_leases text[], p_pids uuid[])
+RETURNS TABLE (n integer, ended boolean)
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    RETURN QUERY
+    WITH held AS MATERIALIZED (
+        SELECT l.lease, c.partition_id, queen._is_paused(c.partition_id) AS paused
+        FROM (SELECT DISTINCT unnest(p_leases)) AS l (lease), queen._leased_cursors(p_tenant, l.lease, v_now) c)
+    SELECT w.n::integer, h.paused IS NULL
+    FROM unnest(p_leases, p_pids) WITH ORDINALITY AS w (lease, partition_id, n)
+    LEFT JOIN held h USING (lease, partition_id)
+    WHERE h.paused IS NOT FALSE ORDER BY w.n;
+END $$;
+
+CREATE OR REPLACE FUNCTION queen._is_paused(p_pid uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen.log_partition_keys k,
+                               LATERAL (SELECT q AS queue FROM queen.queues q WHERE q.id = k.queue_id OFFSET 0) q
+                   WHERE k.id = p_pid AND (queen._is_stopped(q.queue) OR queen._has_hold(k.queue_id, k.name)));
+END $$;
+
 -- Extends each live lease to its seconds from now, at least one, on all its cursors. It never shortens a lease.
 -- Returns the number of cursors and their earliest deadline. Without p_wait, it skips a lease if any of its
 -- cursors is locked. The two arrays name the lease's messages whose jobs are cancelled.

@@ -121,7 +121,7 @@ END $$;
 -- A random sample of the partitions from which a pop can claim, which spreads consumers over them. Those
 -- with the highest priority come first, and in a keyed queue then those whose last turn is longest ago. The watermark
 -- keeps a consumer that has caught up from reading every partition. p_scan is that of _claim_scanned.
-CREATE OR REPLACE FUNCTION queen._scan_candidates(p_qids uuid[], p_pop queen.pop, p_scan text, p_now timestamptz)
+CREATE OR REPLACE FUNCTION queen._scan_candidates(p_qids uuid[], p_pop queen.pop_v2, p_scan text, p_now timestamptz)
 RETURNS queen.candidate[]
 LANGUAGE plpgsql AS $$
 DECLARE

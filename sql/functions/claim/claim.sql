@@ -9,8 +9,8 @@
 -- p_unordered is a hint that the queues have no ordering. With p_wait, pops that the short individual path does not
 -- serve wait briefly for their first cursors.
 CREATE OR REPLACE FUNCTION queen._claim_pops(
-    p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers, p_unordered boolean,
-    p_wait boolean)
+    p_pops queen.pop_v2[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers,
+    p_unordered boolean, p_wait boolean)
 RETURNS queen.pop_result
 LANGUAGE plpgsql AS $$
 DECLARE

@@ -4,7 +4,7 @@
 --   interrupted  the same for messages that a consumer has started and then postponed
 --   last         the same for the last delivery of a message whose lease has expired before. It may be what kills its
 --                consumers, so the pop gets nothing else.
---   exhausted    the messages have reached maxDeliveries; the broker must dead-letter them under the pop's lease
+--   exhausted    the messages have reached their limit; the broker must dead-letter them under the pop's lease
 --   unconfirmed  an auto-ack pop has a lease instead; see functions/consume/ciphertext.sql
 --
 -- The states of a verdict:
@@ -19,7 +19,7 @@
 -- The planner inlines the constructors of its rows.
 
 -- p_stored is the conflation setting of the pop's group, and null if that is not registered.
-CREATE OR REPLACE FUNCTION queen._pop_limits(q queen.queues, p_pop queen.pop, p_stored boolean, p_now timestamptz)
+CREATE OR REPLACE FUNCTION queen._pop_limits(q queen.queues, p_pop queen.pop_v2, p_stored boolean, p_now timestamptz)
 RETURNS queen.pop_limits
 LANGUAGE sql STABLE AS $$
     SELECT ROW(

@@ -5,10 +5,10 @@
 
 -- Turns off auto-ack in the pops that need a lease, and returns their positions, or null if there are none.
 CREATE OR REPLACE FUNCTION queen._lease_ciphertext(
-    INOUT p_pops queen.pop[], p_candidates queen.candidate[], OUT o_leased integer[])
+    INOUT p_pops queen.pop_v2[], p_candidates queen.candidate[], OUT o_leased integer[])
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_pop queen.pop;
+    v_pop queen.pop_v2;
 BEGIN
     FOR i IN 1..cardinality(p_pops) LOOP
         v_pop := p_pops[i];

@@ -7,8 +7,8 @@
 -- of each pop's first candidate. The broker passes that only for the requests of a single queue.
 --
 -- p_shared is a hint that all pops are for queues without ordering. ciphertext.sql explains p_confirms.
-CREATE OR REPLACE FUNCTION queen.log_consume_v4(
-    p_completions queen.completion[], p_pops queen.pop[], p_candidates queen.candidate[], p_offers queen.offers,
+CREATE OR REPLACE FUNCTION queen.log_consume_v5(
+    p_completions queen.completion[], p_pops queen.pop_v2[], p_candidates queen.candidate[], p_offers queen.offers,
     p_wait boolean, p_cached bytea, p_shared boolean, p_confirms boolean DEFAULT false)
 RETURNS TABLE (acks queen.ack_result[], result queen.pop_result, segment queen.claimed_segment)
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off

@@ -1,7 +1,7 @@
 -- Pops that find their candidates by a scan.
 
 -- _claim_pops for the candidates of a scan, with the planner options that the scan itself must not have.
-CREATE OR REPLACE FUNCTION queen._claim_found(p_pop queen.pop, p_candidates queen.candidate[], p_unordered boolean)
+CREATE OR REPLACE FUNCTION queen._claim_found(p_pop queen.pop_v2, p_candidates queen.candidate[], p_unordered boolean)
 RETURNS queen.pop_result
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET enable_memoize = off AS $$
@@ -14,7 +14,8 @@ END $$;
 --   p_scan  full    claims among the candidates
 --           recent  the same, for recently written partitions only
 --           queues  claims nothing, and returns the verdict `pending` for each queue that has a candidate
-CREATE OR REPLACE FUNCTION queen._claim_scanned(p_qids uuid[], p_pop queen.pop, p_scan text, p_limits queen.pop_limits)
+CREATE OR REPLACE FUNCTION queen._claim_scanned(
+    p_qids uuid[], p_pop queen.pop_v2, p_scan text, p_limits queen.pop_limits)
 RETURNS queen.pop_result
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -60,7 +61,7 @@ BEGIN
     RETURN ROW(p_limits || v_result.limits, v_verdicts, v_result.claims)::queen.pop_result;
 END $$;
 
--- A result and its segments, as the rows of log_consume_v4.
+-- A result and its segments, as the rows of log_consume_v5.
 CREATE OR REPLACE FUNCTION queen.log_with_segments_v3(p_result queen.pop_result)
 RETURNS TABLE (acks queen.ack_result[], result queen.pop_result, segment queen.claimed_segment)
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
@@ -73,8 +74,8 @@ END $$;
 
 -- Pops across the partitions of a queue, after registering the group. Without p_create, a missing queue is empty and
 -- the group is not registered. ciphertext.sql explains p_confirms.
-CREATE OR REPLACE FUNCTION queen.log_claim_queue_v4(
-    p_queue text, p_pop queen.pop, p_scan text, p_create boolean, p_confirms boolean DEFAULT false)
+CREATE OR REPLACE FUNCTION queen.log_claim_queue_v5(
+    p_queue text, p_pop queen.pop_v2, p_scan text, p_create boolean, p_confirms boolean DEFAULT false)
 RETURNS queen.pop_result
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
@@ -94,13 +95,13 @@ BEGIN
 END $$;
 
 -- Pops across every queue with these labels; an empty label matches any. The result is that of
--- log_claim_queue_v4. The group is registered with the labels once, and from that record with each
+-- log_claim_queue_v5. The group is registered with the labels once, and from that record with each
 -- queue, so a queue that is created later is read from the subscription time on. A queue that the
 -- group joined earlier keeps its own conflation setting.
 --
 -- One call registers a limited number of queues. If more are left it returns nothing, and the caller
 -- calls again in a new transaction. That call continues where this one has stopped.
-CREATE OR REPLACE FUNCTION queen.log_claim_labels_v4(p_namespace text, p_task text, p_pop queen.pop, p_scan text)
+CREATE OR REPLACE FUNCTION queen.log_claim_labels_v5(p_namespace text, p_task text, p_pop queen.pop_v2, p_scan text)
 RETURNS queen.pop_result
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE

@@ -3,7 +3,7 @@
 -- Waits briefly for the limits of the pops' queues, and then for the cursors of the completions and of each pop's first
 -- candidate.
 CREATE OR REPLACE FUNCTION queen._await_consumers(
-    p_completions queen.completion[], p_pops queen.pop[], p_candidates queen.candidate[])
+    p_completions queen.completion[], p_pops queen.pop_v2[], p_candidates queen.candidate[])
 RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN

@@ -82,7 +82,7 @@ BEGIN
 END $$;
 
 -- Creates and locks the missing cursor of a pop. Returns no row if that would mean waiting.
-CREATE OR REPLACE FUNCTION queen._lock_new_cursor(p_qid uuid, p_pid uuid, p_pop queen.pop)
+CREATE OR REPLACE FUNCTION queen._lock_new_cursor(p_qid uuid, p_pid uuid, p_pop queen.pop_v2)
 RETURNS SETOF queen.log_consumers
 LANGUAGE plpgsql ROWS 1 AS $$
 DECLARE
@@ -97,7 +97,7 @@ END $$;
 
 -- Creates the missing cursors of a pop among some partitions, unless that needs a wait. Those of queue mode all start
 -- at the beginning, so one statement inserts them.
-CREATE OR REPLACE FUNCTION queen._create_cursors(p_qid uuid, p_names text[], p_pop queen.pop) RETURNS void
+CREATE OR REPLACE FUNCTION queen._create_cursors(p_qid uuid, p_names text[], p_pop queen.pop_v2) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO queen.log_consumers (partition_id, consumer_group)

@@ -1,13 +1,13 @@
 -- The write stage of a claim; see functions/claim/individual/round.sql.
 
 -- Whether the messages of a claim stay unfinished. The others were taken with auto-ack.
-CREATE OR REPLACE FUNCTION queen._is_lease(c queen.granted, p_pops queen.pop[]) RETURNS boolean
+CREATE OR REPLACE FUNCTION queen._is_lease(c queen.granted, p_pops queen.pop_v2[]) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT NOT (p_pops[c.pop]).auto_ack OR c.kind = 'exhausted' $$;
 
 -- Takes the claims out of their stored runs, and stores their leases. Claims take a run from its start, and an offset
 -- that they have passed has no message for the group. Returns, by key, how many offsets have left those runs.
 CREATE OR REPLACE FUNCTION queen._lease_stored(
-    r queen.claim_round_v2, p_keys queen.reached_key[], p_claims queen.granted[], p_pops queen.pop[])
+    r queen.claim_round_v2, p_keys queen.reached_key[], p_claims queen.granted[], p_pops queen.pop_v2[])
 RETURNS integer[]
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -74,7 +74,7 @@ LANGUAGE sql STABLE AS $$ SELECT p_now + interval '1 microsecond' * (p_messages 
 
 -- Stores the leases of a round's claims, and updates their cursors. p_stored says that some come from stored runs.
 CREATE OR REPLACE FUNCTION queen._write_claims(
-    q queen.queues, r queen.claim_round_v2, p_keys queen.reached_key[], p_claims queen.granted[], p_pops queen.pop[],
+    q queen.queues, r queen.claim_round_v2, p_keys queen.reached_key[], p_claims queen.granted[], p_pops queen.pop_v2[],
     p_stored boolean)
 RETURNS void
 LANGUAGE plpgsql AS $$
@@ -118,7 +118,7 @@ END $$;
 
 -- Sums up the claims of each key, which are neighbours. p_removed is the result of _lease_stored.
 CREATE OR REPLACE FUNCTION queen._grants(
-    r queen.claim_round_v2, p_keys queen.reached_key[], p_claims queen.granted[], p_pops queen.pop[],
+    r queen.claim_round_v2, p_keys queen.reached_key[], p_claims queen.granted[], p_pops queen.pop_v2[],
     p_removed integer[])
 RETURNS queen.key_grant[]
 LANGUAGE plpgsql IMMUTABLE AS $$

@@ -3,7 +3,7 @@
 -- Leases cumulative batches, and returns the claims that it has leased. Of two claims on one cursor, it leases one.
 -- p_conflating are the candidates whose groups conflate. A claim without a batch_start is empty, and is not a delivery.
 CREATE OR REPLACE FUNCTION queen._lease_batches(
-    p_claims queen.granted[], p_pops queen.pop[], p_conflating integer[], p_now timestamptz,
+    p_claims queen.granted[], p_pops queen.pop_v2[], p_conflating integer[], p_now timestamptz,
     OUT o_leased queen.granted[])
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
@@ -16,8 +16,7 @@ BEGIN
             attempt_offset = coalesce(c.batch_start, k.attempt_offset),
             attempt_count = CASE WHEN c.batch_start IS NULL THEN k.attempt_count
                                  ELSE queen._next_attempt(k.attempt_offset, k.attempt_count, c.batch_start) END,
-            expiries = CASE WHEN k.attempt_offset = c.batch_start
-                            THEN nullif(coalesce(k.expiries, 0) + (k.batch_end IS NOT NULL)::integer, 0) END
+            expiries = nullif(queen._expiries_at(k, c.batch_start), 0)
         FROM unnest(p_claims) c, queen._cursor(c.partition_id, (p_pops[c.pop]).consumer_group) s
         WHERE k.ctid = s.tid
           -- Retention may have deleted the batch just before the cursor was locked.
@@ -37,14 +36,15 @@ CREATE OR REPLACE FUNCTION queen._narrow_batch(
 RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    UPDATE queen.log_consumers c SET narrowed_to = p_last, attempt_offset = p_first, attempt_count = p_attempts
+    UPDATE queen.log_consumers c SET narrowed_to = p_last, attempt_offset = p_first, attempt_count = p_attempts,
+                                     expiries = CASE WHEN c.attempt_offset = p_first THEN c.expiries END
     WHERE c.ctid = (SELECT k.tid FROM queen._cursor(p_cursor.partition_id, p_cursor.consumer_group) k);
 END $$;
 
 -- Leases consecutive new messages of the cursor at p_row, for which _delivers_new_next is true. p_due is its deadline
 -- afterwards.
 CREATE OR REPLACE FUNCTION queen._lease_new_messages(
-    p_row tid, p_claims queen.granted[], p_pops queen.pop[], p_due timestamptz, p_tracks boolean, p_keyed boolean,
+    p_row tid, p_claims queen.granted[], p_pops queen.pop_v2[], p_due timestamptz, p_tracks boolean, p_keyed boolean,
     p_now timestamptz)
 RETURNS void
 LANGUAGE plpgsql AS $$

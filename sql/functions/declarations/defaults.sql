@@ -84,3 +84,22 @@ LANGUAGE sql STABLE AS $$
         WHEN p_defaults ? 'ackMode' AND NOT queen._needs_individual_acks(p_options) AND queen._has_cumulative_groups(q)
         THEN ARRAY['keyed'] ELSE ARRAY['keyed', 'ackMode'] END)
 $$;
+
+-- Up to 100 segments of a queue whose first worker could switch retention on; none for any other queue. The broker
+-- looks in them for messages that are not tasks.
+CREATE OR REPLACE FUNCTION queen.unadopted_segments_v1(p_tenant uuid, p_name text) RETURNS SETOF bytea
+LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
+DECLARE
+    q queen.queues := queen._queue(p_tenant, p_name);
+BEGIN
+    IF NOT q.retention_enabled AND NOT queen._was_consumed(q.id) THEN
+        RETURN QUERY
+        SELECT s.blob FROM (
+            SELECT g.blob, sum(octet_length(g.blob)) OVER (ROWS UNBOUNDED PRECEDING) - octet_length(g.blob) AS before
+            FROM queen.log_partitions p,
+                 LATERAL (SELECT g.blob FROM queen.log_segments g WHERE g.partition_id = p.id
+                          ORDER BY g.base_offset LIMIT 100) g
+            WHERE p.queue_id = q.id LIMIT 100) s
+        WHERE s.before < 1048576;
+    END IF;
+END $$;

@@ -151,23 +151,8 @@ BEGIN
     RETURN v_groups;
 END $$;
 
--- The seconds for which a consumer that renews its leases should ask. The broker's default suits consumers that do not,
--- and would delay the messages of a killed worker. Only a queue that a declaration has created has a shorter one.
-CREATE OR REPLACE FUNCTION queen._worker_lease_time(q queen.queues) RETURNS integer
-LANGUAGE plpgsql STABLE AS $$
-DECLARE
-    d queen.queue_declarations := queen._declaration(q.tenant_id, q.name);
-BEGIN
-    IF d.created_queue AND q.lease_time = (queen._resulting_values('{}') -> 'leaseTime')::integer
-       AND NOT (d.options || queen._operator_layer(q, d)) ? 'leaseTime'
-       AND d.defaults -> 'leaseTime' IS DISTINCT FROM to_jsonb(q.lease_time) THEN
-        RETURN 60;
-    END IF;
-    RETURN q.lease_time;
-END $$;
-
--- {queue, options, unsetOptions, paused, failureHooks, consumerGroups, workerLeaseTime, optionSources}, without any
--- statistics. Null for an unknown queue.
+-- {queue, options, unsetOptions, paused, failureHooks, consumerGroups, workerLeaseTime, consumerLimits, optionSources},
+-- without any statistics. Null for an unknown queue.
 CREATE OR REPLACE FUNCTION queen.queue_options_v1(p_tenant uuid, p_name text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
 BEGIN
@@ -175,7 +160,8 @@ BEGIN
                                       'unsetOptions', queen._unset_options(q), 'paused', q.paused,
                                       'failureHooks', queen._has_notices(q, queen._clock()),
                                       'consumerGroups', queen._first_groups(q),
-                                      'workerLeaseTime', queen._worker_lease_time(q))
+                                      'workerLeaseTime', queen._worker_lease_time(q),
+                                      'consumerLimits', queen._consumer_limits(q))
                    || queen._option_sources(q)
             FROM queen.queues q WHERE q.tenant_id = p_tenant AND q.name = p_name);
 END $$;

@@ -126,6 +126,8 @@ BEGIN
     RETURN CASE
         WHEN NOT queen._is_name(v -> 'taskName')
             THEN 'taskName must be a string of 1 to 255 bytes without control characters'
+        WHEN jsonb_typeof(v -> 'taskAliases') <> 'array' OR v @? 'strict $.taskAliases[*] ? (@.type() != "string")'
+            THEN 'taskAliases must be an array of strings'
         WHEN NOT queen._is_name(v -> 'jobId')
             THEN 'jobId must be a string of 1 to 255 bytes without control characters'
         WHEN jsonb_typeof(v -> 'track') <> 'boolean' THEN 'track must be a boolean'
@@ -178,7 +180,8 @@ LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit 
 DECLARE
     c_carried CONSTANT text[] := ARRAY['taskName'];
     c_others  CONSTANT text[] := ARRAY['queue', 'payload', 'partition', 'transactionId', 'headers', 'priority', 'jobId',
-                                       'track', 'delayMs', 'deliverAt', 'deduplicate', 'debounceKey', 'maxWaitMs'];
+                                       'track', 'delayMs', 'deliverAt', 'deduplicate', 'debounceKey', 'maxWaitMs',
+                                       'taskAliases'];
     c_fields  CONSTANT text[] := c_others || c_carried;
     v_error   text;
 BEGIN
@@ -213,12 +216,13 @@ BEGIN
         PERFORM queen._require_tracking(tenant, items);
     END IF;
     INSERT INTO queen.log_staged (created_at, tenant_id, queue, partition, transaction_id, headers, payload,
-                                  priority, job_id, task, debounce_key, max_wait_ms, deliver_at)
+                                  priority, job_id, task, task_aliases, debounce_key, max_wait_ms, deliver_at)
     SELECT queen._clock(), tenant, i.queue, i.partition, i.transaction_id,
            queen._with_options(i.headers, jsonb_strip_nulls(i.item - c_others)), i.payload::text,
            nullif(least(greatest((i.item ->> 'priority')::numeric, 0), 5), 0),
            coalesce(i.item ->> 'jobId', CASE WHEN i.item -> 'track' = 'true' THEN gen_random_uuid()::text END),
-           i.item ->> 'taskName', i.item ->> 'debounceKey', ceil((i.item ->> 'maxWaitMs')::numeric),
+           i.item ->> 'taskName', nullif(i.item -> 'taskAliases', 'null'), i.item ->> 'debounceKey',
+           ceil((i.item ->> 'maxWaitMs')::numeric),
            coalesce((i.item ->> 'deliverAt')::timestamptz,
                     queen._clock() + nullif(ceil((i.item ->> 'delayMs')::numeric), 0) * interval '1 ms',
                     CASE WHEN i.item ->> 'debounceKey' IS NOT NULL THEN queen._clock() END)

@@ -39,7 +39,7 @@ BEGIN
 END $$;
 
 -- log_append_v3 for staged messages. Deletes the rows of the segments that it stored, and the rows
--- that it found to be duplicates.
+-- that it found to be duplicates. A duplicate that has the frame -1 stays, for log_staged_reject_v1.
 --
 -- If another broker is relaying, or a row is gone or locked, it does nothing and returns null. Without the
 -- advisory lock, two brokers could each lock some rows and both give up.
@@ -69,20 +69,24 @@ BEGIN
 END $$;
 
 -- Replaces staged messages of one tenant with timers; the arrays are parallel. It skips a row that is gone or
--- locked, and returns the results of the others.
+-- locked, and returns the results of the others. A duplicate for which p_keeps is true stays, for log_staged_reject_v1.
 CREATE OR REPLACE FUNCTION queen.log_staged_schedule_v2(
-    p_tenant uuid, p_ids bigint[], p_operations queen.timer_operation_v2[])
+    p_tenant uuid, p_ids bigint[], p_operations queen.timer_operation_v2[], p_keeps boolean[] DEFAULT NULL)
 RETURNS SETOF queen.timer_result
 LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '100ms' AS $$
+DECLARE
+    v_result queen.timer_result;
 BEGIN
     PERFORM queen._provision_queues(array_agg(p_tenant), array_agg(o.queue), false, array_agg(true))
     FROM unnest(p_operations) o WHERE o.job_id IS NOT NULL HAVING count(*) > 0;
     FOR i IN 1..cardinality(p_ids) LOOP
-        DELETE FROM queen.log_staged s
-        WHERE s.id = (SELECT l.id FROM queen.log_staged l WHERE l.id = p_ids[i] FOR UPDATE SKIP LOCKED);
-        IF FOUND THEN
-            RETURN QUERY SELECT * FROM unnest(queen.log_timers_apply_v3(p_tenant, ARRAY[p_operations[i]]));
+        PERFORM FROM queen.log_staged s WHERE s.id = p_ids[i] FOR UPDATE SKIP LOCKED;
+        CONTINUE WHEN NOT FOUND;
+        v_result := (queen.log_timers_apply_v3(p_tenant, ARRAY[p_operations[i]]))[1];
+        IF (p_keeps[i] AND v_result.status IN ('duplicate', 'too_late')) IS NOT TRUE THEN
+            DELETE FROM queen.log_staged s WHERE s.id = p_ids[i];
         END IF;
+        RETURN NEXT v_result;
     END LOOP;
 END $$;
 

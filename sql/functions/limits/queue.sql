@@ -110,7 +110,7 @@ END $$;
 -- or null if it has some now.
 CREATE OR REPLACE FUNCTION queen._spend_limit(
     q queen.queues, p_limit queen.group_limits, p_room bigint, p_until timestamptz, p_claims queen.granted[],
-    p_pops queen.pop[], p_now timestamptz)
+    p_pops queen.pop_v2[], p_now timestamptz)
 RETURNS timestamptz
 LANGUAGE plpgsql AS $$
 DECLARE

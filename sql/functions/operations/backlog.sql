@@ -123,7 +123,7 @@ CREATE OR REPLACE FUNCTION queen._remove_whole_backlogs(
     OUT o_count bigint, OUT o_pids uuid[])
 LANGUAGE plpgsql SET enable_bitmapscan = off SET enable_sort = off AS $$
 DECLARE
-    v_pop    queen.pop;
+    v_pop    queen.pop_v2;
     v_now    timestamptz;
     v_locked uuid[];
     v_moved  uuid[];

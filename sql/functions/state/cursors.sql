@@ -83,6 +83,17 @@ CREATE OR REPLACE FUNCTION queen._next_attempt(p_attempt_offset bigint, p_attemp
 RETURNS integer
 LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN p_attempt_offset = p_first THEN p_attempt_count + 1 ELSE 1 END $$;
 
+-- How many leases have expired on the message at p_first of a cursor that has no live lease.
+CREATE OR REPLACE FUNCTION queen._expiries_at(c queen.log_consumers, p_first bigint) RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN c.attempt_offset = p_first THEN coalesce(c.expiries, 0) + (c.batch_end IS NOT NULL)::integer
+                ELSE 0 END
+$$;
+
+-- Whether the next cumulative batch of a cursor begins with a message that has been delivered.
+CREATE OR REPLACE FUNCTION queen._redelivers_next(c queen.log_consumers) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT (greatest(c.attempt_offset, c.narrowed_to) > c.committed) IS TRUE $$;
+
 -- Whether a cursor of a queue without ordering delivers new messages next. No limit holds it, none of its runs can be
 -- visible, and nothing is left of another mode.
 CREATE OR REPLACE FUNCTION queen._delivers_new_next(c queen.log_consumers, p_now timestamptz) RETURNS boolean

@@ -44,7 +44,7 @@ RETURNS text
 LANGUAGE plpgsql AS $$
 DECLARE
     v_claim queen.granted;
-    v_pop   queen.pop;
+    v_pop   queen.pop_v2;
 BEGIN
     SELECT 1, p_pid, p_lease_s * 1000::bigint, k.committed, p_group, p_worker
     INTO v_claim.pop, v_claim.partition_id, v_claim.lease_ms, v_claim.batch_end, v_pop.consumer_group, v_pop.lease

@@ -22,8 +22,9 @@ BEGIN
     END IF;
     v_queues := ARRAY(SELECT queen._queue(p_tenant, n) FROM unnest(v_names) n);
 
-    INSERT INTO queen.log_timer_keys (tenant_id, queue, timer_key, expires_at)
-    SELECT p_tenant, o.queue, queen._call_key(o), queen._call_expiry(s.q, queen._requested_time(o, v_now), v_now)
+    INSERT INTO queen.log_timer_keys (tenant_id, queue, timer_key, task, expires_at)
+    SELECT p_tenant, o.queue, queen._call_key(o), o.task,
+           queen._call_expiry(s.q, queen._requested_time(o, v_now), v_now)
     FROM unnest(p_operations) o, LATERAL (SELECT v_queues[array_position(v_names, o.queue)] AS q) s
     WHERE o.deduplicate AND (s.q).dedup_window_seconds IS DISTINCT FROM 0;
     IF v_tracks THEN

@@ -32,12 +32,13 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._take_ids(p_rows tid[], p_now timestamptz) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    INSERT INTO queen.log_timer_keys AS k (tenant_id, queue, timer_key, expires_at)
-    SELECT n.tenant_id, n.queue, unnest(n.keys), queen._call_expiry(q, p_now, p_now)
-    FROM (SELECT t.tenant_id, t.queue, array_agg(t.timer_key) AS keys FROM queen.log_timers t
+    INSERT INTO queen.log_timer_keys AS k (tenant_id, queue, timer_key, task, expires_at)
+    SELECT n.tenant_id, n.queue, unnest(n.keys), unnest(n.tasks), queen._call_expiry(q, p_now, p_now)
+    FROM (SELECT t.tenant_id, t.queue, array_agg(t.timer_key) AS keys, array_agg(t.task) AS tasks
+          FROM queen.log_timers t
           WHERE t.ctid = ANY (p_rows) AND CASE WHEN queen._may_be_resent(t.timer_key, t.txn, t.message_id)
                                                THEN NOT queen._is_taken(t.tenant_id, t.queue, t.timer_key, p_now) END
           GROUP BY 1, 2) n, queen._queue(n.tenant_id, n.queue COLLATE "default") q
     WHERE q.dedup_window_seconds IS DISTINCT FROM 0
-    ON CONFLICT (tenant_id, queue, timer_key) DO UPDATE SET expires_at = excluded.expires_at;
+    ON CONFLICT (tenant_id, queue, timer_key) DO UPDATE SET expires_at = excluded.expires_at, task = excluded.task;
 END $$;

@@ -42,7 +42,7 @@ $$;
 -- Decides the claims of the pops at the positions p_active, and locks their cursors. Each step of the recursion visits
 -- the next candidate of every pop. It writes no lease.
 CREATE OR REPLACE FUNCTION queen._visit_candidates(
-    p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[], p_now timestamptz,
+    p_pops queen.pop_v2[], p_candidates queen.candidate[], p_active integer[], p_now timestamptz,
     OUT o_visits queen.batch_visits)
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -81,7 +81,8 @@ BEGIN
                    p_attempt => CASE WHEN (w.pop).auto_ack THEN 1
                                      ELSE queen._next_attempt(k.attempt_offset, k.attempt_count, h.start) END) END,
                CASE WHEN b.messages > 0 THEN b.bytes END, t.conflates,
-               t.restricted OR (h.start > k.committed + 1 AND t.lifetime > 0 AND NOT t.conflates) IS TRUE,
+               t.restricted OR (w.pop).max_deliveries > 0 AND queen._redelivers_next(t.cursor)
+                   OR (h.start > k.committed + 1 AND t.lifetime > 0 AND NOT t.conflates) IS TRUE,
                k.committed < t.last_offset AND h.base_offset IS NULL
         FROM visits w
         -- Read the queue, the partition and the cursor, without locks.
@@ -153,14 +154,14 @@ END $$;
 --
 -- o_individual are the pops that have reached one with nothing taken. It is then their first candidate in p_pops.
 CREATE OR REPLACE FUNCTION queen._claim_batches(
-    INOUT p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers,
+    INOUT p_pops queen.pop_v2[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers,
     OUT o_result queen.pop_result, OUT o_individual integer[], OUT o_bytes bigint)
 LANGUAGE plpgsql SET enable_sort = off AS $$
 DECLARE
     v_now     timestamptz := queen._clock();
     v_visits  queen.batch_visits := queen._visit_candidates(p_pops, p_candidates, p_active, v_now);
     v_verdict queen.verdict;
-    v_pop     queen.pop;
+    v_pop     queen.pop_v2;
 BEGIN
     IF v_visits.emptied IS NOT NULL THEN
         PERFORM queen._pass_expired(queen._locked_cursor(s.partition_id, s.consumer_group), s.committed)

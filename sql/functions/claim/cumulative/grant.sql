@@ -2,7 +2,7 @@
 
 -- _lease_batches for pops of which some have auto-ack. It consumes their batches.
 CREATE OR REPLACE FUNCTION queen._consume_or_lease(
-    p_claims queen.granted[], p_pops queen.pop[], p_conflating integer[], p_now timestamptz)
+    p_claims queen.granted[], p_pops queen.pop_v2[], p_conflating integer[], p_now timestamptz)
 RETURNS queen.granted[]
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -48,7 +48,7 @@ BEGIN
 END $$;
 
 -- The verdicts of a result, with the backlog behind each batch for the pops that ask for it.
-CREATE OR REPLACE FUNCTION queen._with_backlogs(p_result queen.pop_result, p_pops queen.pop[], p_offers queen.offers)
+CREATE OR REPLACE FUNCTION queen._with_backlogs(p_result queen.pop_result, p_pops queen.pop_v2[], p_offers queen.offers)
 RETURNS queen.verdict[]
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -74,7 +74,7 @@ END $$;
 
 -- If two pops took the same cursor, only one of them keeps its claim.
 CREATE OR REPLACE FUNCTION queen._grant_batches(
-    p_visits queen.batch_visits, p_pops queen.pop[], p_offers queen.offers, p_now timestamptz,
+    p_visits queen.batch_visits, p_pops queen.pop_v2[], p_offers queen.offers, p_now timestamptz,
     OUT o_result queen.pop_result)
 LANGUAGE plpgsql AS $$
 BEGIN

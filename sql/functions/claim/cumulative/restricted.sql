@@ -1,5 +1,5 @@
--- Adjusts the cumulative claims of queues that have maxDeliveries, or segments for a single group, and counts the
--- expired messages that a redelivery passes. Other claims never get here.
+-- Adjusts the cumulative claims that have a limit on deliveries, or whose queue has segments for a single group, and
+-- counts the expired messages that a redelivery passes. Other claims never get here.
 
 -- Moves a batch past the segments of other groups at its start, and ends it before the next one. A
 -- conflating group gets the newest of its own messages instead. The cursor is not written.
@@ -35,27 +35,30 @@ BEGIN
     p_claim.messages := nullif(p_claim.batch_end - v_start + 1, 0);
 END $$;
 
--- Counts the delivery of a leased batch, and applies maxDeliveries unless that is 0. A batch that comes back is
--- delivered one message at a time, which finds the message at fault. Only a message that came back alone is exhausted.
+-- Counts the delivery of a leased batch, and applies the limit on deliveries. A batch that comes back is delivered one
+-- message at a time, which finds the message at fault. Only a message that came back alone is exhausted.
 CREATE OR REPLACE FUNCTION queen._limit_batch(
-    INOUT p_claim queen.granted, p_cursor queen.log_consumers, p_max_deliveries integer)
+    INOUT p_claim queen.granted, p_cursor queen.log_consumers, q queen.queues, p_pop queen.pop_v2)
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_first bigint := p_claim.batch_start;
+    v_first   bigint := p_claim.batch_start;
+    v_limit   integer := queen._delivery_limit(q, p_pop);
+    v_counted integer;
 BEGIN
     p_claim.attempt := queen._next_attempt(p_cursor.attempt_offset, p_cursor.attempt_count, v_first);
-    IF p_max_deliveries = 0 THEN
+    v_counted := queen._counted_deliveries(q, p_claim.attempt - 1, queen._expiries_at(p_cursor, v_first));
+    IF v_limit = 0 THEN
         RETURN;
-    ELSIF p_claim.attempt > 1 THEN
-        IF p_claim.attempt > p_max_deliveries AND (v_first <= p_cursor.narrowed_to OR v_first = p_cursor.batch_end) THEN
+    ELSIF v_counted > 0 THEN
+        IF v_counted >= v_limit AND (v_first <= p_cursor.narrowed_to OR v_first = p_cursor.batch_end) THEN
             p_claim.kind := 'exhausted';
             p_claim.attempt := p_cursor.attempt_count;
         END IF;
         PERFORM queen._narrow_batch(p_cursor, v_first, greatest(p_cursor.narrowed_to, p_cursor.batch_end, v_first),
                                     p_cursor.attempt_count);
     ELSIF v_first <= p_cursor.narrowed_to THEN  -- it was part of the failed batch
-        p_claim.attempt := 2;
-        PERFORM queen._narrow_batch(p_cursor, v_first, p_cursor.narrowed_to, 1);
+        p_claim.attempt := greatest(p_claim.attempt, 2);
+        PERFORM queen._narrow_batch(p_cursor, v_first, p_cursor.narrowed_to, p_claim.attempt - 1);
     ELSE
         RETURN;
     END IF;
@@ -66,7 +69,7 @@ END $$;
 -- Makes those adjustments to each claim, and keeps only the first claim of a cursor. The claims are in the order of
 -- their verdicts.
 CREATE OR REPLACE FUNCTION queen._restrict_batches(
-    INOUT p_visits queen.batch_visits, p_pops queen.pop[], p_now timestamptz)
+    INOUT p_visits queen.batch_visits, p_pops queen.pop_v2[], p_now timestamptz)
 LANGUAGE plpgsql AS $$
 DECLARE
     v_verdicts  queen.verdict[] := p_visits.verdicts;
@@ -75,7 +78,7 @@ DECLARE
     v_n         integer := 0;  -- of the current claim
     v_verdict   queen.verdict;
     v_claim     queen.granted;
-    v_pop       queen.pop;
+    v_pop       queen.pop_v2;
     v_queue     queen.queues;
     v_cursor    queen.log_consumers;
     v_conflates boolean;
@@ -105,7 +108,7 @@ BEGIN
             v_verdict.state := 'empty';
         ELSE
             IF NOT v_pop.auto_ack THEN
-                v_claim := queen._limit_batch(v_claim, v_cursor, v_queue.max_deliveries);
+                v_claim := queen._limit_batch(v_claim, v_cursor, v_queue, v_pop);
             END IF;
             v_claims := array_append(v_claims, v_claim);
         END IF;

@@ -4,14 +4,14 @@
 -- A row for a pop of a registered group that does not conflate. The columns from `id` on are null unless its batch
 -- lies in one segment of p_candidate, in a cumulative queue. The cursor is then locked. The limit on the segment's
 -- stored size bounds a statement's result. The planner inlines this.
-CREATE OR REPLACE FUNCTION queen._short_batch(p_pop queen.pop, p_candidate queen.candidate, p_now timestamptz)
+CREATE OR REPLACE FUNCTION queen._short_batch(p_pop queen.pop_v2, p_candidate queen.candidate, p_now timestamptz)
 RETURNS TABLE (individual boolean, min_wait_ms integer, id uuid, last_offset bigint, first bigint, last bigint,
                base_offset bigint, attempt integer, failures integer, lease_ms bigint)
 LANGUAGE sql STABLE AS $$
     SELECT q.individual, q.min_pop_wait_time, b.*
     FROM (SELECT q.id, q.lease_time, q.min_pop_wait_time, q.ack_mode = 'individual' AS individual,
                  q.ack_mode <> 'individual' AND queen._delivers_at_once(q) AND NOT q.has_group_segments AS plain,
-                 q.max_deliveries > 0 OR queen._lifetime(q) > 0 AS checks_redeliveries
+                 queen._delivery_limit(q, p_pop) > 0 OR queen._lifetime(q) > 0 AS checks_redeliveries
           FROM queen.queues q WHERE q.tenant_id = p_pop.tenant AND q.name = p_candidate.queue LIMIT 1) q
     CROSS JOIN LATERAL (SELECT FROM queen.consumer_groups_metadata m
                         WHERE m.queue_id = q.id AND m.consumer_group = p_pop.consumer_group AND NOT m.conflation
@@ -27,8 +27,7 @@ LANGUAGE sql STABLE AS $$
                       WHERE k.partition_id = p.id
                         AND k.consumer_group BETWEEN p_pop.consumer_group AND p_pop.consumer_group
                         AND k.committed < p.last_offset AND queen._is_idle(k, p_now)
-                        AND (q.checks_redeliveries
-                             AND greatest(k.attempt_offset, k.narrowed_to) > k.committed) IS NOT TRUE
+                        AND (q.checks_redeliveries AND queen._redelivers_next(k)) IS NOT TRUE
                       ORDER BY k.consumer_group DESC LIMIT 1 FOR UPDATE SKIP LOCKED) k,
              LATERAL (SELECT * FROM queen.log_segments g WHERE g.partition_id = p.id AND g.base_offset <= k.first
                       ORDER BY g.base_offset DESC LIMIT 1) g
@@ -45,7 +44,7 @@ $$;
 -- Serves those of the pops at the positions p_active that it can. Of the rest, o_individual have their first candidate
 -- in a queue that delivers individually.
 CREATE OR REPLACE FUNCTION queen._claim_short_batches(
-    p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers,
+    p_pops queen.pop_v2[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers,
     OUT o_result queen.pop_result, OUT o_individual integer[], OUT o_others integer[])
 LANGUAGE plpgsql AS $$
 DECLARE

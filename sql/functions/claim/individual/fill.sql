@@ -1,13 +1,17 @@
 -- The fill stage. It reads and writes no table.
 
 -- The kind of the next claim of a stored run.
-CREATE OR REPLACE FUNCTION queen._claim_kind(r queen.log_runs, p_max_deliveries integer) RETURNS text
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN p_max_deliveries BETWEEN 1 AND r.attempts - r.excused THEN 'exhausted'
-                WHEN r.attempts - r.excused + 1 = p_max_deliveries AND (r.expiries > 0 OR r.state = 'leased')
-                THEN 'last'
-                WHEN r.interrupted THEN 'interrupted' ELSE 'delivered' END
-$$;
+CREATE OR REPLACE FUNCTION queen._claim_kind(r queen.log_runs, q queen.queues, p_pop queen.pop_v2) RETURNS text
+LANGUAGE plpgsql IMMUTABLE AS $$
+DECLARE
+    v_limit    integer := queen._delivery_limit(q, p_pop);
+    v_expiries integer := coalesce(r.expiries, 0) + (r.state = 'leased')::integer;
+    v_counted  integer := queen._counted_deliveries(q, r.attempts - r.excused, v_expiries);
+BEGIN
+    RETURN CASE WHEN v_limit BETWEEN 1 AND v_counted THEN 'exhausted'
+                WHEN v_counted + 1 = v_limit AND v_expiries > 0 THEN 'last'
+                WHEN r.interrupted THEN 'interrupted' ELSE 'delivered' END;
+END $$;
 
 -- Fills the pops that visit each key one after the other, and returns a claim for each pop and run. o_taken has the
 -- messages of each visit. It subtracts the claims from the pops and from the round's totals.
@@ -15,7 +19,7 @@ $$;
 -- A part that `repeats` goes to the next pop. A pop's messages therefore have distinct transaction ids, and an ack by
 -- id names one message.
 CREATE OR REPLACE FUNCTION queen._fill_pops(
-    q queen.queues, p_parts queen.segment_part[], INOUT r queen.claim_round_v2, INOUT p_pops queen.pop[],
+    q queen.queues, p_parts queen.segment_part[], INOUT r queen.claim_round_v2, INOUT p_pops queen.pop_v2[],
     OUT o_claims queen.granted[], OUT o_taken integer[])
 LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
@@ -23,7 +27,7 @@ DECLARE
     v_key     integer;
     v_visit   integer;  -- 0 before the key's first, and null after its last
     v_n       integer;
-    v_pop     queen.pop;
+    v_pop     queen.pop_v2;
     v_takes   integer;  -- what the pop still takes from this key
     v_segment bigint;   -- of the key's previous messages
     v_kind    text;
@@ -41,7 +45,7 @@ BEGIN
         END IF;
         v_kind := 'delivered';
         IF v_part.run IS DISTINCT FROM NULL THEN
-            v_kind := queen._claim_kind(v_part.run, q.max_deliveries);
+            v_kind := queen._claim_kind(v_part.run, q, p_pops[r.visitors[1]]);
         END IF;
         v_left := queen._size(v_part.offsets);
         WHILE least(v_left, r.allowed) > 0 AND v_visit IS NOT NULL LOOP

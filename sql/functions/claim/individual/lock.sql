@@ -37,7 +37,8 @@ $$;
 --
 -- A negative count stands for its absolute value, and the key keeps it while another transaction has the cursor: the
 -- key is returned without a tid and with the count as its room, and the pop gets that much less.
-CREATE OR REPLACE FUNCTION queen._lock_keys(q queen.queues, r queen.claim_round_v2, p_pop queen.pop, p_wanted integer)
+CREATE OR REPLACE FUNCTION queen._lock_keys(
+    q queen.queues, r queen.claim_round_v2, p_pop queen.pop_v2, p_wanted integer)
 RETURNS queen.reached_key[]
 LANGUAGE plpgsql AS $$
 DECLARE

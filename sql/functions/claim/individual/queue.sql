@@ -2,23 +2,23 @@
 -- the limit of each queue. round.sql runs a round.
 
 -- Whether two pops of one queue have the same cursors and settings.
-CREATE OR REPLACE FUNCTION queen._pops_alike(a queen.pop, b queen.pop) RETURNS boolean
+CREATE OR REPLACE FUNCTION queen._pops_alike(a queen.pop_v2, b queen.pop_v2) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT (a.tenant, a.consumer_group, a.conflate, a.skip_window)
-           IS NOT DISTINCT FROM (b.tenant, b.consumer_group, b.conflate, b.skip_window)
+    SELECT (a.tenant, a.consumer_group, a.conflate, a.skip_window, a.max_deliveries)
+           IS NOT DISTINCT FROM (b.tenant, b.consumer_group, b.conflate, b.skip_window, b.max_deliveries)
 $$;
 
 -- Claims for the pops at the positions p_active, from their first candidates on, until the claims have p_bytes.
 --
 -- With p_only_unordered, it skips the pops whose queue or group is unknown, has ordering or conflates.
 CREATE OR REPLACE FUNCTION queen._claim_in_stages(
-    p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers, p_bytes bigint,
+    p_pops queen.pop_v2[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers, p_bytes bigint,
     p_only_unordered boolean, OUT o_result queen.pop_result, OUT o_skipped integer[])
 LANGUAGE plpgsql AS $$
 DECLARE
     v_round queen.claim_round_v2;
-    v_first queen.pop;
-    v_pop   queen.pop;
+    v_first queen.pop_v2;
+    v_pop   queen.pop_v2;
     v_name  text;
     v_alike integer[];  -- the pops that go to the same queue as v_first, in the same way
     v_n     integer;
@@ -60,10 +60,10 @@ END $$;
 -- is not registered. o_unfilled are the pops that go on to another queue.
 CREATE OR REPLACE FUNCTION queen._claim_queue(
     q queen.queues, p_conflation boolean, p_candidates queen.candidate[], p_served integer[], p_offers queen.offers,
-    INOUT r queen.claim_round_v2, INOUT p_pops queen.pop[], OUT o_result queen.pop_result, OUT o_unfilled integer[])
+    INOUT r queen.claim_round_v2, INOUT p_pops queen.pop_v2[], OUT o_result queen.pop_result, OUT o_unfilled integer[])
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_pop     queen.pop := p_pops[p_served[1]];
+    v_pop     queen.pop_v2 := p_pops[p_served[1]];
     v_limits  queen.pop_limits;
     v_limited boolean;
     v_limit   record;
@@ -112,14 +112,14 @@ END $$;
 -- its own, until it is full or has reached all its candidates in this queue. o_reported are the pops with a verdict.
 CREATE OR REPLACE FUNCTION queen._run_rounds(
     q queen.queues, p_candidates queen.candidate[], p_served integer[], p_offers queen.offers,
-    INOUT r queen.claim_round_v2, INOUT p_pops queen.pop[],
+    INOUT r queen.claim_round_v2, INOUT p_pops queen.pop_v2[],
     OUT o_result queen.pop_result, OUT o_reported integer[], OUT o_unfilled integer[])
 LANGUAGE plpgsql AS $$
 DECLARE
     v_together boolean := cardinality(p_served) > 1 AND NOT q.keyed
                           AND p_offers.counts[(p_pops[p_served[1]]).first_candidate] IS NULL;
     v_waiting  integer[] := CASE WHEN v_together THEN p_served END;
-    v_pop      queen.pop;
+    v_pop      queen.pop_v2;
     v_n        integer;
     v_places   integer[];
     v_done     record;
@@ -176,7 +176,7 @@ $$;
 
 -- The round in which several pops visit their first candidates.
 CREATE OR REPLACE FUNCTION queen._round_of_pops(
-    INOUT r queen.claim_round_v2, p_pops queen.pop[], p_candidates queen.candidate[], p_served integer[])
+    INOUT r queen.claim_round_v2, p_pops queen.pop_v2[], p_candidates queen.candidate[], p_served integer[])
 LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
     v_places  integer[];

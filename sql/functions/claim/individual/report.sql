@@ -25,13 +25,13 @@ END $$;
 -- of each visit, and the other arguments are those after the fill stage.
 CREATE OR REPLACE FUNCTION queen._report(
     q queen.queues, r queen.claim_round_v2, p_keys queen.reached_key[], p_quotas integer[], p_taken integer[],
-    p_pops queen.pop[], OUT o_verdicts queen.verdict[], OUT o_reported integer[])
+    p_pops queen.pop_v2[], OUT o_verdicts queen.verdict[], OUT o_reported integer[])
 LANGUAGE plpgsql AS $$
 DECLARE
     v_at      record;
     v_cursor  queen.log_consumers;
     v_verdict queen.verdict;
-    v_pop     queen.pop;
+    v_pop     queen.pop_v2;
     v_missed  record;
     v_visit   integer;
 BEGIN
@@ -96,8 +96,8 @@ END $$;
 
 -- The result for the pops at the positions p_served while another transaction has their queue's limit.
 CREATE OR REPLACE FUNCTION queen._locked_out(
-    q queen.queues, p_limits queen.pop_limits, p_pops queen.pop[], p_candidates queen.candidate[], p_served integer[],
-    OUT o_result queen.pop_result)
+    q queen.queues, p_limits queen.pop_limits, p_pops queen.pop_v2[], p_candidates queen.candidate[],
+    p_served integer[], OUT o_result queen.pop_result)
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
     v_place integer;

@@ -13,11 +13,11 @@
 -- Adds to the result, and updates the pops and the totals of the round. o_reported are the pops that get a verdict, and
 -- o_reached is the number of keys that it has reached.
 CREATE OR REPLACE FUNCTION queen._claim_round(
-    q queen.queues, INOUT r queen.claim_round_v2, INOUT p_pops queen.pop[],
+    q queen.queues, INOUT r queen.claim_round_v2, INOUT p_pops queen.pop_v2[],
     INOUT p_result queen.pop_result, OUT o_reported integer[], OUT o_reached integer)
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_pop    queen.pop := p_pops[r.visitors[1]];
+    v_pop    queen.pop_v2 := p_pops[r.visitors[1]];
     v_wanted integer := least(greatest(v_pop.messages, 1), r.allowed, 1000000);
     v_keys   queen.reached_key[];
     v_kept   integer;
@@ -72,7 +72,7 @@ END $$;
 -- instead removed a message that must not be delivered: its job is cancelled, has left it before a seek, or waits
 -- for a predecessor.
 CREATE OR REPLACE FUNCTION queen._with_jobs(
-    q queen.queues, INOUT p_claims queen.granted[], p_pops queen.pop[], p_now timestamptz, OUT o_withdrawn boolean)
+    q queen.queues, INOUT p_claims queen.granted[], p_pops queen.pop_v2[], p_now timestamptz, OUT o_withdrawn boolean)
 LANGUAGE plpgsql AS $$
 DECLARE
     v_at    record;

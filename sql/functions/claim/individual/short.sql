@@ -48,7 +48,7 @@ END $$;
 
 -- Locks the key of a pop's first candidate, if the queue and the cursor allow the short path. Otherwise `tid` is null.
 CREATE OR REPLACE FUNCTION queen._lock_short_key(
-    p_pop queen.pop, p_candidate queen.candidate, p_want_load boolean, p_now timestamptz)
+    p_pop queen.pop_v2, p_candidate queen.candidate, p_want_load boolean, p_now timestamptz)
 RETURNS queen.short_key
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -97,16 +97,16 @@ END $$;
 -- Serves the pops at the start of p_active, for as long as each needs only the first pop's first candidate. Returns
 -- null if it serves none.
 CREATE OR REPLACE FUNCTION queen._claim_new_messages(
-    p_pops queen.pop[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers)
+    p_pops queen.pop_v2[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers)
 RETURNS queen.pop_result
 LANGUAGE plpgsql AS $$
 DECLARE
     v_now       timestamptz := queen._clock();
-    v_first     queen.pop := p_pops[p_active[1]];
+    v_first     queen.pop_v2 := p_pops[p_active[1]];
     v_candidate queen.candidate := p_candidates[v_first.first_candidate];
     v_want_load boolean := (true = ANY (p_offers.want_load)) IS TRUE;
     k           queen.short_key;
-    v_pop       queen.pop;
+    v_pop       queen.pop_v2;
     v_limit     queen.pop_limits;
     v_claim     queen.granted;
     v_verdict   queen.verdict;

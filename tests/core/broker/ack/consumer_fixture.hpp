@@ -92,7 +92,7 @@ protected:
             database_.sql("select partition_id from unnest((queen._claim_pops(array[('" +
                           std::string(kDefaultTenant) + "', 'g', '" + worker +
                           "', 100000, 1, 67108864, 600, false, 'all', '', null, false, 1, "
-                          "1)::queen.pop], array[('in', '" +
+                          "1, 0)::queen.pop_v2], array[('in', '" +
                           partition + "')::queen.candidate], '{1}', null, false, false)).claims)");
         registry_.remember({kDefaultTenant, parse_uuid(id).value(), "g"}, worker,
                            {{Offset{0}, Offset{messages - 1}}}, hashes, std::chrono::minutes(10));

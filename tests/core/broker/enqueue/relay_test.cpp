@@ -31,8 +31,8 @@ const std::string& conninfo() {
 /// A broker, as far as the relay needs one.
 struct Node {
     explicit Node(Relay::Options options = {}, const Cipher* cipher = nullptr)
-        : relay({database, parts.announcer, timers, parts.activity, parts.ticker, parts.workers,
-                 clock, cipher, &dedup, [this] { return enabled; },
+        : relay({database, parts.announcer, timers, parts.originals, parts.activity, parts.ticker,
+                 parts.workers, clock, cipher, &dedup, [this] { return enabled; },
                  [this](const std::string& line) { warnings.push_back(line); }},
                 options) {}
     ~Node() { database.abandon(); }

@@ -19,10 +19,11 @@ class UnavailableDatabase final : public store::Database {
 /// What a GroupCommit works with, without threads.
 struct PushParts {
     PushParts(test::ManualClock& time, store::Database& database)
-        : clock(time), segments(database, workers, time, std::chrono::seconds(30)) {}
+        : clock(time), segments(database, workers, time, std::chrono::seconds(30)),
+          originals(database, segments, nullptr) {}
 
     GroupCommit::Dependencies with(GroupCommit::Append append, DedupCache* dedup = nullptr) {
-        return {std::move(append), segments, announcer, *encryption, activity, clock, dedup};
+        return {std::move(append), originals, announcer, *encryption, activity, clock, dedup};
     }
 
     test::ManualClock& clock;
@@ -35,6 +36,7 @@ struct PushParts {
     std::optional<Encryption> encryption{std::in_place};
     metrics::Activity activity{clock};
     Segments segments;
+    Originals originals;
 };
 
 /// Keeps the request alive while it is being stored.

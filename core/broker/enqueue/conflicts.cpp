@@ -1,0 +1,50 @@
+#include "broker/enqueue/conflicts.hpp"
+
+#include "store/database.hpp"
+
+namespace queen::broker {
+namespace {
+
+using namespace store;
+
+struct Rejection {
+    std::int64_t row;
+    std::optional<Text> first_task;
+    Bytea payload; ///< empty unless that is another task
+    bool encrypted;
+};
+const Query<std::int64_t(std::vector<Rejection>)> kReject{
+    "staged_reject",
+    "select queen.log_staged_reject_v1($1, $2, $3, $4)",
+    {.lane = Lane::push, .growth = Growth::data}};
+
+} // namespace
+
+Task<Result<std::int64_t>> reject_duplicates(Database& database, Originals& originals,
+                                             const Cipher* cipher,
+                                             std::span<const StagedDuplicate> staged) {
+    std::vector<Duplicate> duplicates;
+    duplicates.reserve(staged.size());
+    for (const StagedDuplicate& one : staged) {
+        duplicates.push_back({one.tenant, &one.item, one.place});
+    }
+    QUEEN_AWAIT(const auto found, originals.find(duplicates));
+    std::vector<std::string> payloads(staged.size());
+    std::vector<Rejection> rejections;
+    for (std::size_t i = 0; i < staged.size(); ++i) {
+        if (!found[i]) {
+            co_return fail(found[i].error());
+        }
+        const std::string& first_task = found[i]->task;
+        if (!first_task.empty() && first_task != staged[i].item.job.task) {
+            std::string buffer;
+            const std::string_view content = staged[i].item.content(buffer);
+            payloads[i] = staged[i].encrypted ? cipher->seal(content) : std::string(content);
+        }
+        rejections.push_back(
+            {staged[i].row, unless_empty(first_task), payloads[i], staged[i].encrypted});
+    }
+    QUEEN_RETURN(database.run(kReject(rejections).owned_by("relay")));
+}
+
+} // namespace queen::broker
