@@ -4,7 +4,7 @@ from functools import lru_cache
 
 from queen_broker import App, current_job
 
-app = App(name="models", strict=True)
+app = App(name="models")
 
 
 @lru_cache(maxsize=9)

@@ -3,7 +3,7 @@ import time
 
 from queen_broker import App, current_job
 
-app = App(name="exports", strict=True)
+app = App(name="exports")
 
 
 @app.task(queue="exports", key=lambda customer, **_: customer, track=True)

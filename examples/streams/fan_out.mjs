@@ -1,6 +1,6 @@
 import { App } from 'queen-broker';
 
-const app = new App({ strict: true });
+const app = new App();
 app.queue('orders', { maxDeliveries: 10 });
 
 app.consumer('orders', { group: 'billing', retries: 9 }, (job) => {

@@ -3,7 +3,7 @@ import logging
 from queen_broker import App, Job
 
 logging.basicConfig(level=logging.INFO)
-app = App(strict=True)
+app = App()
 app.queue("orders", max_deliveries=10)
 
 

@@ -1,6 +1,6 @@
 import { App } from 'queen-broker';
 
-const app = new App({ strict: true });
+const app = new App();
 const batch = { size: 500 };
 
 app.consumer('readings', { group: 'parse', batch }, (jobs) => {

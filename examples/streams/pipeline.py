@@ -1,6 +1,6 @@
 from queen_broker import App, Batch, Job
 
-app = App(strict=True)
+app = App()
 
 
 @app.consumer("readings", group="parse", batch=Batch(500))

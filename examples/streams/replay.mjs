@@ -1,6 +1,6 @@
 import { App } from 'queen-broker';
 
-const mail = new App({ strict: true }).queues('orders').group('mail');
+const mail = new App().queues('orders').group('mail');
 
 for (const letter of await mail.deadLetters()) console.log(letter.partition, letter.error);
 console.log('retried:', await mail.retryFailed());

@@ -1,6 +1,6 @@
 from queen_broker import App
 
-mail = App(strict=True).queues["orders"].group("mail")
+mail = App().queues["orders"].group("mail")
 
 for letter in mail.dead_letters():
     print(letter.partition, letter.error)

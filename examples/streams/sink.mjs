@@ -1,7 +1,7 @@
 import pg from 'pg';
 import { App } from 'queen-broker';
 
-const app = new App({ strict: true });
+const app = new App();
 app.queue('orders', { maxDeliveries: 10 });
 const db = new pg.Pool({ connectionString: process.env.DATABASE_URL });
 // Without a listener, node-postgres ends the process when the database closes an idle connection.

@@ -3,7 +3,7 @@ import os
 import psycopg
 from queen_broker import App, Batch, Job
 
-app = App(strict=True)
+app = App()
 app.queue("orders", max_deliveries=10)
 with psycopg.connect(os.environ["DATABASE_URL"]) as db:
     db.execute("CREATE TABLE IF NOT EXISTS order_events "

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { App } from 'queen-broker';
 
-const app = new App({ name: 'reports', strict: true });
+const app = new App({ name: 'reports' });
 const total = app.task('total', { queue: 'reports', track: true }, ({ numbers }) => numbers.reduce((a, b) => a + b));
 
 test('a worker adds the numbers', async (t) => {

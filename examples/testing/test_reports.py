@@ -3,7 +3,7 @@ from unittest import IsolatedAsyncioTestCase
 
 from queen_broker import App
 
-app = App(name="reports", strict=True)
+app = App(name="reports")
 
 
 @app.task(queue="reports", track=True)

@@ -1,7 +1,7 @@
 // Pushes one more event of an order, and consumes all of them in sequence as the group "audit".
 import { App } from 'queen-broker';
 
-const app = new App({ name: 'orders', strict: true });
+const app = new App({ name: 'orders' });
 
 app.consumer('orders', { group: 'audit', retries: 9 }, (job) =>
   console.log('audit:', job.partition, job.payload.event),

@@ -1,7 +1,7 @@
 """Pushes the events of one order, and consumes them in sequence as the group "billing"."""
 from queen_broker import App, Job
 
-app = App(name="orders", strict=True)
+app = App(name="orders")
 
 
 @app.consumer("orders", group="billing", retries=9)

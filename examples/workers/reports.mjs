@@ -1,7 +1,7 @@
 // Enqueues the tracked task of reports.py, whose worker must be running.
 import { App } from 'queen-broker';
 
-const app = new App({ name: 'reports', strict: true });
+const app = new App({ name: 'reports' });
 
 const total = app.task('total', { queue: 'reports', track: true }); // another program has the handler
 

@@ -1,7 +1,7 @@
 """A tracked task. Start its worker with: python -m queen_broker worker reports:app"""
 from queen_broker import App
 
-app = App(name="reports", strict=True)
+app = App(name="reports")
 
 
 @app.task(queue="reports", track=True)

@@ -1,7 +1,7 @@
 // The tasks of an application. worker.mjs runs them.
 import { App } from 'queen-broker';
 
-export const app = new App({ name: 'shop', strict: true }); // connects to QUEEN_URL, or else to the local broker
+export const app = new App({ name: 'shop' }); // connects to QUEEN_URL, or else to the local broker
 
 export const welcome = app.task('welcome', { queue: 'accounts' }, async ({ to }) => {
   console.log('sent to', to);

@@ -66,7 +66,7 @@ class Changes(Scenario):
             each["reason"] == "unknown_task" for each in self.broker.call(
                 f"resources/queues/{self.escaped_queue}/conditions")["conditions"]))
 
-    def test_a_missing_or_unknown_argument_is_retried_and_an_invalid_one_is_not(self):
+    def test_a_missing_unknown_or_invalid_argument_is_retried(self):
         self.create_queue()
         self.push("new", n="missing")
         self.push("new", n="unknown", due="2027-01-31", colour="red")
@@ -76,7 +76,7 @@ class Changes(Scenario):
         self.assert_each_ran_once(["valid"])
         dead = {each["data"]["args"]["n"]: each for each in self.broker.dead_letters(self.queue)}
         self.assertEqual({n: each["retryCount"] for n, each in dead.items()},
-                         {"missing": 2, "unknown": 2, "invalid": 0})
+                         {"missing": 2, "unknown": 2, "invalid": 2})
         for n, field in (("missing", "due"), ("unknown", "colour"), ("invalid", "due")):
             self.assertRegex(dead[n]["errorMessage"], rf"\b{field}\b")
         self.assertNotIn("soon", dead["invalid"]["errorMessage"])

@@ -1,8 +1,9 @@
 """What the code declares reaches the broker, also while two versions of it run."""
 import itertools
+import tempfile
 from urllib.parse import quote
 
-from harness.scenario import Scenario, calls, steps
+from harness.scenario import PREVIOUS, Scenario, calls, steps
 from support.runner import slow
 from support.tokens import SECRET, token
 from support.waiting import eventually
@@ -100,6 +101,14 @@ class Deploys(Scenario):
         self.assertEqual([self.broker.options(queue)["maxInFlight"]
                           for queue in (self.queue, self.other)], [0, 5])
 
+    def test_a_schedule_needs_a_named_app(self):
+        with tempfile.TemporaryFile("w+") as stderr:
+            worker = self.worker(name=None, schedules=yearly("nightly"), stderr=stderr)
+            self.assertNotEqual(worker.exit_status(), 0)
+            stderr.seek(0)
+            self.assertIn("schedule nightly needs an App with a name", stderr.read())
+        self.assertEqual(self.schedules(), [])
+
     def test_a_schedule_needs_no_local_handler(self):
         self.worker(declare={"far": {"queue": self.other}}, schedules=yearly("remote", task="far"))
         eventually(lambda: self.schedules(self.other) == ["remote"])
@@ -107,7 +116,7 @@ class Deploys(Scenario):
 
     @slow
     def test_schedules_follow_the_code_once_no_worker_declares_them(self):
-        unnamed = self.worker(schedules=yearly("released"))
+        unnamed = self.worker(released=PREVIOUS, name=None, schedules=yearly("released"))
         eventually(self.schedules)
         unnamed.stop()
         owned, proxy = {"name": self.queue, "env": QUICK_REMOVAL}, self.proxy()

@@ -246,12 +246,6 @@ class Jobs(Scenario):
         self.worker(language="typescript" if LANGUAGE == "python" else "python")
         self.assertEqual(producer.job("result", JOB_ID)["value"], result)
 
-    def test_an_untracked_task_discards_its_return_value(self):
-        producer = self.driver(track=False)
-        producer.send([{"args": {"n": 0, "badResult": True}, "jobId": "a"}])
-        self.worker(track=False)
-        self.assertIsNone(producer.job("result", "a")["value"])
-
     @slow
     def test_large_results_are_split_over_several_requests(self):
         self.create_queue()

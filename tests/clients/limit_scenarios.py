@@ -196,7 +196,7 @@ class Declarations(Keyed):
         for reason, options in [
             *(("weight of a", {"weights": {"a": each}}) for each in (0, 1001, 1.5)),
             ("key of weights", {"weights": {"": 2}}),
-            ("weights must", {"weights": [4]}),
+            ("option weights", {"weights": [4]}),
             ("window must", {"limit": {"rate": "1/s", "window": "fixed"}}),
             ("needs a rate", {"limit": {"running": 1, "window": "sliding"}}),
             ("no burst", {"limitPerKey": {**SLIDING, "burst": 2}}),

@@ -122,9 +122,8 @@ class Generators(ModuleScenario):
         self.events.wait("ran", 2)
 
     @only("typescript")
-    def test_a_step_that_returns_a_generator_gets_a_warning(self):
-        self.assertEqual(self.run_job("wrapping")["state"], "completed")
-        self.wait_for_log("a step has returned a generator")
+    def test_a_step_that_returns_a_generator_fails(self):
+        self.assertIn("has not run its body", self.run_job("wrapping")["lastError"])
 
     @only("python")
     def test_a_plain_step_that_returns_a_coroutine_fails(self):

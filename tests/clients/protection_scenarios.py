@@ -105,15 +105,6 @@ class Warnings(Scenario):
         self.create_queue()
         eventually(lambda: self.lines("no longer encrypted"))
 
-    def test_a_producer_declares_encryption_before_its_workers(self) -> None:
-        self.create_queue()
-        new = self.queue + "-new"
-        producer = self.driver(queues={self.queue: ENCRYPTED, new: ENCRYPTED})
-        for _ in range(2):
-            producer.send([{"queue": queue, "payload": 1} for queue in (self.queue, new)])
-        [line] = self.lines("readable")
-        self.assertNotIn("-new", line)
-
     @slow
     def test_a_producer_that_declares_encryption_may_only_push(self) -> None:
         secure = self.second_broker(f"auth: {{enabled: true, algorithm: HS256, secret: {SECRET}}}")
@@ -131,47 +122,71 @@ class Warnings(Scenario):
         [line] = self.lines("readable")
         self.assertIn("task:digest:7", line)
 
+
+class Plaintext(Scenario):
+    """A call raises instead of storing a readable payload."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.readable, self.encrypted, self.intended = (f"{self.queue}-{each}" for each in "abc")
+        self.broker.configure(self.readable, ordering="none")
+        self.broker.configure(self.encrypted, ordering="none", **ENCRYPTED)
+        self.queues = {self.queue: ENCRYPTED, self.intended: {"encryptionEnabled": False}}
+
+    def tearDown(self) -> None:
+        self.assertEqual((self.broker.depth(self.readable), self.broker.timers(self.readable)),
+                         ((0, 0), []))
+        super().tearDown()
+
+    def test_a_producer_declares_encryption_before_its_workers(self) -> None:
+        producer = self.driver(queues={self.readable: ENCRYPTED, self.queue: ENCRYPTED},
+                               declare={"digest": {"queue": self.readable}})
+        job = {"task": "digest", "args": {"n": 0}}
+        schedule = producer.call(schedules="digest", method="set", args=["7", {}], everyMs=HOUR)
+        for result in (*producer.send([job]), schedule):
+            self.assertIn("would be readable", result["text"])
+        [staged] = producer.send([job], database=self.broker.database, commit=True)
+        self.assertIn("cannot encrypt", staged["text"])
+        self.assertNotIn("error", producer.call(queueObject=self.readable, method="pause"))
+        self.assertNotIn("error", producer.send(calls([0]))[0])
+
+    def test_a_running_producer_notices_that_its_queue_has_become_encrypted(self) -> None:
+        self.create_queue()
+        producer = self.driver(queues=self.queues)
+        self.assertEqual(producer.send(calls([0]))[0]["error"], "QueenError")
+        self.create_queue(**ENCRYPTED)
+        self.assertNotIn("error", producer.send(calls([1]))[0])
+        self.assertEqual(self.broker.depth(self.queue), (1, 0))
+
     def test_an_encrypted_queue_emits_to_one_that_is_not(self) -> None:
-        readable, encrypted, intended = (f"{self.queue}-{each}" for each in ("a", "b", "c"))
-        self.broker.configure(encrypted, **ENCRYPTED)
-        plain = self.queue + "-plain"
-        worker = self.worker(1, tasks=[self.queue, plain], queues={
-            self.queue: ENCRYPTED, intended: {"encryptionEnabled": False}})
-        emits = [{"queue": each, "payload": 1} for each in (readable, encrypted, intended)]
-        for queue in self.queue, self.queue, plain:
-            worker.send([{"queue": queue,
-                          "payload": {"task": "step", "args": {"n": 0, "emits": emits}}}])
-            eventually(lambda: self.broker.depth(queue) == (0, 0))
-        self.assertEqual(self.broker.depth(readable), (3, 0))
-        [line] = self.lines("readable")
-        self.assertIn("-a, which is not", line)
+        worker = self.worker(1, queues={**self.queues, self.queue: {**ENCRYPTED, "retryLimit": 0}})
+        worker.send([{"args": {"n": 0, "emits": [{"queue": each, "payload": 1}]}}
+                     for each in (self.readable, self.encrypted, self.intended)])
+        self.wait_until_finished()
+        [dead] = self.broker.dead_letters(self.queue)
+        self.assertRegex(dead["errorMessage"], "emits to queue .*-a, which is not")
+        self.assertEqual([self.broker.depth(each) for each in (self.encrypted, self.intended)],
+                         [(1, 0)] * 2)
 
     def test_an_encrypted_workflow_has_children_in_a_queue_that_is_not(self) -> None:
-        readable, encrypted, intended = (f"{self.queue}-{each}" for each in ("a", "b", "c"))
-        self.broker.configure(encrypted, ordering="none", **ENCRYPTED)
         rows = {name: {"queue": queue, "handler": "row"} for name, queue in [
-            ("row", self.queue), ("a", readable), ("b", encrypted), ("c", intended)]}
-        worker = self.worker(
-            tasks=[], folder=self.enterContext(tempfile.TemporaryDirectory()),
-            queues={self.queue: ENCRYPTED, intended: {"encryptionEnabled": False}},
-            declare={"flow": {"kind": "workflow", "queue": self.queue, "handler": "program"},
-                     **rows})
+            ("row", self.queue), ("b", self.encrypted), ("c", self.intended), ("a", self.readable)]}
+        flow = {"kind": "workflow", "queue": self.queue, "handler": "program", "retries": 0}
+        worker = self.worker(tasks=[], folder=self.enterContext(tempfile.TemporaryDirectory()),
+                             queues=self.queues, declare={"flow": flow, **rows})
         program = [children(name, 2, task=name) for name in rows]
-        worker.send([{"task": "flow", "args": {"program": program}}])
-        self.events.wait("row", 2 * len(rows))
-        [line] = self.lines("readable")
-        self.assertRegex(line, "starts children in queue .*-a, which is not")
+        worker.send([{"task": "flow", "args": {"program": program}, "jobId": "flow"}])
+        self.assertRegex(worker.job("result", "flow")["text"],
+                         "starts children in queue .*-a, which is not")
+        self.assertEqual(len(self.events.find("row")), 6)
 
     def test_a_task_moves_from_an_encrypted_queue_to_one_that_is_not(self) -> None:
-        readable, encrypted, intended = (f"{self.queue}-{each}" for each in ("a", "b", "c"))
-        for queue in self.queue, encrypted:
-            self.broker.configure(queue, ordering="none", **ENCRYPTED)
-        moves = {"a": (self.queue, readable), "b": (self.queue, encrypted),
-                 "c": (self.queue, intended), "d": (self.queue + "-plain", readable)}
-        worker = self.worker(
-            tasks=[], work={"drain": True}, queues={intended: {"encryptionEnabled": False}},
-            declare={name: {"queue": queue, "formerQueues": [former], "handler": "step"}
-                     for name, (former, queue) in moves.items()})
-        self.assertEqual(worker.exit_status(), 0)
-        [line] = self.lines("readable")
-        self.assertRegex(line, "task a has moved to queue .*-a, which is not")
+        self.create_queue(**ENCRYPTED)
+        moves = {"a": (self.queue, self.readable), "b": (self.queue, self.encrypted),
+                 "c": (self.queue, self.intended), "d": (self.readable, self.queue + "-plain")}
+        producer = self.driver(tasks=[], queues=self.queues, declare={
+            name: {"queue": queue, "formerQueues": [former]}
+            for name, (former, queue) in moves.items()})
+        rejected, *others = producer.send([{"task": name, "args": {"n": 0}} for name in moves])
+        self.assertRegex(rejected["text"], "task a has moved to queue .*-a, which is not")
+        self.assertEqual([each.get("error") for each in others], [None] * 3)

@@ -71,6 +71,7 @@ class Requests(FlowScenario):
 
     def test_each_occurrence_of_a_tracked_schedule_has_an_id(self):
         app = self.own_app()
+        app.settings["name"] = app.queue
         app.settings["schedules"] = [
             {"task": task, "name": task, "everyMs": 1000, "args": {"program": [progress(n)]}}
             for n, task in enumerate(("task", "workflow"), 1)]

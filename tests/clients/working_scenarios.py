@@ -29,7 +29,7 @@ class Handlers(Scenario):
                               ["recovers", "huge"])
         dead = self.broker.dead_letters(self.queue)
         self.assertEqual(len(dead), 5)
-        for text, retries in [("long", [1]), ("hopeless", [0]), ("must be from 0", [1]),
+        for text, retries in [("long", [1]), ("hopeless", [0]), (", not -", [1]),
                               ("is not a task", [0, 0])]:
             self.assertEqual([each["retryCount"] for each in dead if text in each["errorMessage"]],
                              retries, text)

@@ -12,7 +12,7 @@ const ORDER = 4711 % JOBS;
 const APPLICATION = `
 from queen_broker import App, PermanentError
 
-app = App(name="shop", strict=True)
+app = App(name="shop")
 
 @app.task(queue="mail")
 def confirm(order: int) -> None: ...

@@ -1,8 +1,9 @@
 import type { Json, Saved, Schema } from './base/arguments.js';
 import type { Duration } from './base/durations.js';
 import { checkRange, QueenError, report } from './base/errors.js';
-import { defaultLogger, reject, warnOnce, type Logger } from './base/logger.js';
+import { defaultLogger, warnOnce, type Logger } from './base/logger.js';
 import { checkOptions, type Checked, type Table } from './base/options.js';
+import { requireUnchanged } from './base/round-trip.js';
 import { CONSUMER, toConsumer, type ConsumerOptions } from './client/consumer.js';
 import { JobHandle } from './client/handle.js';
 import { INTERNALS, type Internals } from './client/internals.js';
@@ -46,7 +47,10 @@ const LONG_LEASE_SECONDS = 3600;
 export interface AppOptions<Track extends boolean = false> extends TransportOptions, ProducerOptions {
   /** The default of each task's `track`. */
   track?: Track;
-  /** The owner of this application's queue options and schedules, so that those that leave the code are removed. */
+  /**
+   * The owner of this application's queue options and schedules, so that those that leave the code are removed.
+   * A schedule needs one.
+   */
   name?: string;
   /**
    * How long such a schedule stays, and how long a worker that has fallen silent counts as live.
@@ -55,8 +59,6 @@ export interface AppOptions<Track extends boolean = false> extends TransportOpti
   scheduleRetentionMs?: Duration;
   /** The default writes warnings and errors to standard error. */
   logger?: Logger;
-  /** Throws a `TypeError` instead of logging a warning about an option or an argument. */
-  strict?: boolean;
   /** If false, only `job.race` withdraws a losing `receive`, and `Promise` stays untouched. New programs should set it. */
   guessRaces?: boolean;
   /** Stores what the handlers of tracked jobs log through `console` or pino, with each job. */
@@ -103,7 +105,6 @@ const APP: Table<AppOptions> = {
   name: 'string',
   scheduleRetentionMs: 'ms',
   logger: 'other',
-  strict: 'boolean',
   guessRaces: 'boolean',
   storeLogs: 'boolean',
   taskDefaults: 'object',
@@ -122,15 +123,14 @@ export class App<Track extends boolean = false> {
     const hasUrl = first == null || typeof first === 'string' || Array.isArray(first);
     const [url, given] = hasUrl ? [first as string[] | undefined, second] : [undefined, first as AppOptions<Track>];
     const { name, logger: log = defaultLogger } = given;
-    const warn = given.strict ? reject : warnOnce(log);
-    const options = checkOptions('App', given, APP, warn);
-    this.#taskDefaults = checkOptions('taskDefaults', given.taskDefaults ?? {}, TASK_DEFAULTS, reject);
+    const options = checkOptions('App', given, APP);
+    this.#taskDefaults = checkOptions('taskDefaults', given.taskDefaults ?? {}, TASK_DEFAULTS);
     const retentionMs = options.scheduleRetentionMs ?? Number(process.env.QUEEN_SCHEDULE_RETENTION || 300) * 1000;
     checkRange('scheduleRetentionMs', retentionMs, 1, Number.MAX_SAFE_INTEGER);
     this.#track = options.track ?? false;
-    const registry: Registry = new Registry(() => producer, warnOnce(log));
+    const registry: Registry = new Registry(name, () => producer, warnOnce(log));
     const transport = new Transport(toSettings(url, options), Tokens.from(options.token), log);
-    const producer = new Producer(transport, registry, options, log, warn);
+    const producer = new Producer(transport, registry, options, log);
     const warnOfGuess = options.guessRaces === false ? undefined : warnOnce(log);
     this.#parts = {
       registry,
@@ -191,7 +191,7 @@ export class App<Track extends boolean = false> {
     handler?: Handle<Args>,
   ): Task<AsJson<Args>, Receipt | JobHandle, Args>;
   task(name: string, options: TaskOptionsWithSchema, handler?: Handle<never>): Task<object, unknown> {
-    const checked = checkOptions(`task ${name}`, options, TASK, this.#parts.producer.warn);
+    const checked = checkOptions(`task ${name}`, options, TASK);
     const { retries = checked.atMostOnce ? 0 : undefined } = checked;
     return this.#declare(name, { ...checked, track: checked.track ?? this.#track, retries }, handler);
   }
@@ -216,7 +216,7 @@ export class App<Track extends boolean = false> {
     handler?: HandleWorkflow<never, object, unknown>,
   ): Task<object, unknown> {
     if ('batch' in Object(options)) throw new TypeError('a batch cannot have steps, so a workflow cannot have one');
-    const { errors = [], ...checked } = checkOptions(`workflow ${name}`, options, WORKFLOW, this.#parts.producer.warn);
+    const { errors = [], ...checked } = checkOptions(`workflow ${name}`, options, WORKFLOW);
     return this.#declare(name, { ...checked, track: true }, handler as Handle<never> | undefined, errors);
   }
 
@@ -233,21 +233,19 @@ export class App<Track extends boolean = false> {
     handler: (job: RunningJob<Payload>) => unknown,
   ): void;
   consumer(queue: string, options: ConsumerOptions, handler: (jobs: never) => unknown): void {
-    const { warn } = this.#parts.producer;
-    const checked = checkOptions(`the consumer of queue ${queue}`, options, CONSUMER, warn);
-    this.#parts.registry.addConsumer(toConsumer(queue, checked, handler, warn));
+    const checked = checkOptions(`the consumer of queue ${queue}`, options, CONSUMER);
+    this.#parts.registry.addConsumer(toConsumer(queue, checked, handler));
   }
 
   /** Declares a handler for every job of a task queue that no task here takes. A tracked job stores its return value. */
   fallback(queue: string, options: HandlerOptions, handler: (job: RunningJob) => unknown): void {
-    const { warn } = this.#parts.producer;
-    const policy = toPolicy(checkOptions(`the fallback of queue ${queue}`, options, HANDLER, warn));
-    this.#parts.registry.addFallback(queue, { run: handler, declared: handler, policy, storesResult: true, warn });
+    const policy = toPolicy(checkOptions(`the fallback of queue ${queue}`, options, HANDLER));
+    this.#parts.registry.addFallback(queue, { run: handler, declared: handler, policy, storesResult: true });
   }
 
   /** Declares a queue's options. The newest running version of the code decides them. */
   queue(name: string, options: QueueOptions): void {
-    const checked = checkOptions(`queue ${name}`, options, QUEUE, this.#parts.producer.warn);
+    const checked = checkOptions(`queue ${name}`, options, QUEUE);
     this.#parts.registry.addOptions(name, checked);
     const { leaseTime = 0 } = checked;
     if (leaseTime <= LONG_LEASE_SECONDS) return;
@@ -262,7 +260,7 @@ export class App<Track extends boolean = false> {
 
   /** Adds a function that runs at least once for each job of any task that ends as dead or cancelled. */
   onFailure(hook: FailureHook, options: HookOptions = {}): void {
-    const { compensates } = checkOptions('onFailure', options, HOOK, this.#parts.producer.warn);
+    const { compensates } = checkOptions('onFailure', options, HOOK);
     this.#parts.registry.addHook({ call: hook, compensates });
   }
 
@@ -288,8 +286,8 @@ export class App<Track extends boolean = false> {
 
   /** Pushes any JSON value to any queue, and resolves when the broker has stored it. */
   async push(queue: string, payload: unknown, options: PushOptions = {}): Promise<Receipt> {
-    const { producer } = this.#parts;
-    return producer.push(queue, payload, checkOptions('push', options, PUSH, producer.warn));
+    requireUnchanged(`a message for queue ${queue}`, payload);
+    return this.#parts.producer.push(queue, payload, checkOptions('push', options, PUSH));
   }
 
   /** Returns a handle for a tracked job that has been enqueued before, by any program. */
@@ -300,8 +298,7 @@ export class App<Track extends boolean = false> {
   /** Runs the declared tasks and consumers until the worker is stopped. It rejects if the worker fails. */
   async work(options: WorkOptions = {}): Promise<void> {
     if (!(options.processes && isChild())) return this.#worker(options).run(options.signal);
-    // The supervisor has reported any mistake.
-    const { maxMemoryMb = 0, graceMs = GRACE_MS } = checkOptions('the worker', options, WORK, () => undefined);
+    const { maxMemoryMb = 0, graceMs = GRACE_MS } = checkOptions('the worker', options, WORK);
     await serveSupervisor(this.#parts, maxMemoryMb, graceMs);
   }
 
@@ -345,6 +342,6 @@ export class App<Track extends boolean = false> {
 
   #worker(options: WorkOptions): Worker {
     if (this.#parts.producer.interceptor) throw new QueenError('a worker cannot start while a test captures the jobs');
-    return new Worker(this.#parts, checkOptions('the worker', options, WORK, this.#parts.producer.warn));
+    return new Worker(this.#parts, checkOptions('the worker', options, WORK));
   }
 }

@@ -9,6 +9,7 @@ export {
   isSuspension,
   JobFailedError,
   JobNotFoundError,
+  LostResultError,
   PermanentError,
   Postpone,
   QueenError,

@@ -51,7 +51,7 @@ export interface CaptureOptions {
 export function capture(app: App<boolean>, options: CaptureOptions = {}): Capture {
   const internals = internalsOf(app);
   if (!internals) throw new TypeError('capture needs an App');
-  const { eager = false } = checkOptions('capture', options, CAPTURE, internals.producer.warn);
+  const { eager = false } = checkOptions('capture', options, CAPTURE);
   for (const schedule of internals.registry.schedules) {
     const error = recurrenceError(schedule);
     if (error) internals.registry.warn(`a broker would reject schedule ${schedule.name}: ${error}`);
@@ -141,7 +141,7 @@ class Capture {
    * jobs that `Throttled` holds. It also runs the failure hooks.
    */
   async run(options: RunOptions = {}): Promise<void> {
-    const { throwOnFailure = true } = checkOptions('run', options, RUN, this.#app.producer.warn);
+    const { throwOnFailure = true } = checkOptions('run', options, RUN);
     const earlier = new Set(this.enqueued);
     const tried = new Set<CapturedJob>();
     const isDue = (job: CapturedJob) =>
@@ -166,7 +166,7 @@ class Capture {
 
   /** Lets time pass for the jobs that sleep or wait. They continue in the next `run`. */
   skip(duration: Duration): void {
-    const durationMs = toMs('the duration of skip', duration, this.#app.producer.warn);
+    const durationMs = toMs('the duration of skip', duration);
     checkRange('durationMs', durationMs, 0, Number.MAX_SAFE_INTEGER);
     this.#time += durationMs;
     for (const job of this.enqueued) this.#steps.get(job)!.wake();

@@ -13,4 +13,4 @@ DATABASES = {
     },
 }
 
-QUEEN = {"NAME": "shop", "TRACK": True, "STRICT": True}
+QUEEN = {"NAME": "shop", "TRACK": True}

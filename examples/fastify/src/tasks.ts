@@ -3,7 +3,7 @@ import { App, PermanentError } from 'queen-broker';
 import { z } from 'zod';
 import { db, pool, store, users } from './db.js';
 
-export const app = new App({ name: 'shop', strict: true });
+export const app = new App({ name: 'shop' });
 
 // The concurrency leaves one process for the mail. The limit of each customer holds over all workers.
 app.queue('reports', { concurrency: 2, limitPerKey: { running: 1, rate: '60/m', burst: 10 } });

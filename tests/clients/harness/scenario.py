@@ -204,6 +204,8 @@ class Scenario(unittest.TestCase):
     def driver(self, *, language=LANGUAGE, via=None, stderr=None, env=None, released=None,
                **settings):
         defaults = {"urls": [(via or self.broker).url], "tasks": [self.queue], **self.settings}
+        if "schedules" in settings:  # a schedule needs a named App
+            defaults.setdefault("name", self.queue)
         driver = Driver(language, defaults | settings, self.events, stderr, env, released)
         self.addCleanup(driver.kill)
         return driver

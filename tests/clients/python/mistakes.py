@@ -3,22 +3,21 @@ import asyncio
 import io
 import re
 import unittest
-from collections.abc import Callable
 from contextlib import redirect_stderr
 from dataclasses import dataclass
 from datetime import date, datetime, timedelta, timezone
 from email.utils import format_datetime
-from functools import partial
+from functools import wraps
 from typing import Any
 from unittest import mock
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
-from queen_broker import App, Debounce, Limit, Throttled, current_job
+from queen_broker import App, BrokerError, Debounce, Limit, Throttled, current_job
 from queen_broker.testing import capture
 
 from .case import WorkerCase
-from .tasks import NOWHERE, Case, Colour
+from .tasks import NOWHERE, Case, Colour, Customer, Span
 
 FORKING = """
 import os, sys
@@ -38,6 +37,15 @@ class Report:
     totals: dict
 
 
+@dataclass
+class Draft:
+    totals: dict
+
+
+class Member(Customer):
+    level: int = 1
+
+
 def declare(app: App, annotation: object = Any, **options: Any) -> Any:
     def mail(value: object = None) -> None:
         raise KeyError
@@ -46,91 +54,90 @@ def declare(app: App, annotation: object = Any, **options: Any) -> Any:
     return app.task(**{"name": uuid4().hex, **options})(mail)
 
 
-class ScheduleOptions(unittest.TestCase):
-    def test_an_option_without_effect_warns_even_in_strict_mode(self) -> None:
+class ScheduleOptions(Case):
+    def test_an_option_without_effect_is_rejected(self) -> None:
         ignored = {"connection": mock.Mock(), "at": datetime.now(timezone.utc), "delay": 5,
                    "debounce": Debounce("a", 1), "id": 0, "reuse": False}
         for name, value in ignored.items():
-            app = App(NOWHERE, strict=True)
-            declared, task = (declare(app).options(**{name: value}) for _ in range(2))
-            with capture(app), self.assertLogs("queen_broker", "WARNING") as logs:
-                declared.schedule(every=60)
-                task.schedules.set("a", every=60)
-                task.schedules.run("a")
-                self.assertTrue(task.schedules.remove("a"))
-            self.assertEqual(re.findall(r"ignores the option (\w+)", str(logs.output)),
-                             [name] * (4 if name == "connection" else 2))
+            task = declare(self.app)
+            copy = task.options(**{name: value})
+            self.assertRaisesRegex(TypeError, f"option {name}", copy.schedule, every=60)
+            with self.assertRaisesRegex(TypeError, f"option {name}"):
+                copy.schedules.set("a", every=60)
+            self.assertEqual(task.schedules.list(), [])
 
-    def test_other_options_and_the_delay_of_the_task_do_not_warn(self) -> None:
-        app = App(NOWHERE)
-        task = declare(app, delay=5).options(priority=1, partition="a", connection=None, expires=9)
-        with capture(app), self.assertNoLogs("queen_broker", "WARNING"):
-            task.schedules.set("a", every=60)
+    def test_a_removal_cannot_have_a_connection(self) -> None:
+        with self.assertRaisesRegex(TypeError, "option connection"):
+            declare(self.app).options(connection=mock.Mock()).schedules.remove("a")
+
+    def test_other_options_and_the_delay_of_the_task_are_allowed(self) -> None:
+        task = declare(self.app, delay=5)
+        task.options(priority=1, partition="a", connection=None, expires=9).schedules.set(
+            "a", every=60)
+        self.assertEqual(task.schedules.get("a").every, 60)
 
 
-class Warnings(unittest.TestCase):
-    def assert_mistake(self, text: str, prepare: Callable[[App], Callable[[], object]]) -> None:
-        """The prepared call warns once, or else raises in strict mode and enqueues nothing."""
-        with self.subTest(text):
-            with capture(app := App(NOWHERE)), self.assertLogs("queen_broker") as logs:
-                call = prepare(app)
-                call()
-                call()
-            [line] = logs.output
-            self.assertIn(text, line)
-            with capture(app := App(NOWHERE, strict=True)) as jobs:
-                self.assertRaisesRegex(TypeError, re.escape(text), prepare(app))
-            self.assertEqual(jobs.enqueued, [])
+class Mistakes(Case):
+    def tearDown(self) -> None:
+        self.assertEqual(self.jobs.enqueued, [])
 
-    def test_an_argument_that_will_arrive_changed(self) -> None:
-        key = "a key of type int will arrive as str"
+    def test_an_argument_that_would_arrive_changed(self) -> None:
+        key = "a key of type int would arrive as str"
         for annotation, value, text in [
             (dict, {1: 2}, key), (dict[str, date], {1: date.max}, key), (Any, [{"a": {1: 2}}], key),
             (Report | None, Report({1: 2}), key), (tuple[int, dict], (1, {1: 2}), key),
-            (Any, (1, 2), "tuple will arrive as list"), (Any, {1}, "set will arrive as list"),
-            ("Missing", date.max, "date will arrive as str"), (str | UUID, uuid4(), "UUID will"),
-            (list, [Colour.RED], "Colour will"), (Any, Report({}), "Report will arrive as dict"),
+            (Any, Span(1, 2), "Span would arrive as list"), (Any, {1}, "set would arrive as list"),
+            ("Missing", date.max, "date would arrive as str"), (str | UUID, uuid4(), "UUID would"),
+            (list, [Colour.RED], "Colour would"), (Any, Report({}), "Report would arrive as dict"),
+            (Report | Draft, Draft({}), "Draft would arrive as Report"),
+            (Customer, Member(id=uuid4()), "Member would arrive as Customer"),
         ]:
-            self.assert_mistake(text, lambda app, annotation=annotation, value=value: partial(
-                declare(app, annotation).enqueue, value))
+            with self.subTest(annotation), self.assertRaisesRegex(TypeError, re.escape(text)):
+                declare(self.app, annotation).enqueue(value)
+
+    def test_an_argument_that_is_nested_too_deeply(self) -> None:
+        circular: list[object] = []
+        circular += [circular, circular]
+        for annotation, depth in (Any, 600), (Any, 990), (Report, 990), (Any, 0):
+            value: Any = {} if depth else circular
+            for _ in range(depth):
+                value = {"totals": value}
+            with self.assertRaisesRegex(BrokerError, "nested too deeply.*512 levels"):
+                declare(self.app, annotation).enqueue(value)
 
     def test_a_wrong_type_that_python_accepts(self) -> None:
-        self.assert_mistake("the option track of App.task must be bool or None, not str",
-                            lambda app: partial(declare, app, track="false"))
-        self.assert_mistake("the option partition of App.push_async", lambda app: lambda: (
-            asyncio.run(app.push_async("q", 1, partition=("a", 1)))))
+        with self.assertRaisesRegex(TypeError, "track of App.task must be bool or None, not str"):
+            declare(self.app, track="false")
+        with self.assertRaisesRegex(TypeError, "the option partition of App.push_async"):
+            asyncio.run(self.app.push_async("q", 1, partition=("a", 1)))
 
     def test_an_unknown_option_of_a_queue(self) -> None:
-        with self.assertLogs("queen_broker") as logs:
-            App(NOWHERE).queue("q", rate_limit="5/s", lease_tiem=5, retryLimit=1)
-        self.assertEqual([each.getMessage() for each in logs.records], [
-            "queue q has no option rate_limit; did you mean limit?",
-            "queue q has no option lease_tiem; did you mean lease_time?"])
-        self.assertRaises(TypeError, App(NOWHERE, strict=True).queue, "q", rate_limit="5/s")
+        self.assertRaisesRegex(TypeError, "mean limit", self.app.queue, "q", rate_limit="5/s")
+        self.assertRaisesRegex(TypeError, "mean lease_time", self.app.queue, "q", lease_tiem=5)
+        self.app.queue("q", retryLimit=1)
 
     def test_an_error_names_the_option_or_the_likely_one(self) -> None:
         task = declare(app := App(NOWHERE))
-        with self.assertLogs("queen_broker"):
-            for call, options, text in [
-                (App, {"broker": ""}, "App has no option broker; did you mean url"),
-                (App, {"task_defaults": {"attempts": 3}}, "mean retries"),
-                (App, {"track": "no", "strict": True}, "option track"),
-                (app.task, {"max_retries": 3}, "mean retries"),
-                (app.task, {"rate_limit": "1/s"}, "set limit with app.queue"),
-                (app.task, {"backoff": 5}, "backoff"), (app.task, {"retry_on": 5}, "retry_on"),
-                (app.workflow, {"timeoutMs": 5}, "mean timeout"),
-                (app.work, {"concurrency": "5"}, "option concurrency"),
-                (task.options, {"countdown": 5}, "mean delay"),
-                (task.options, {"delay": "soon"}, "delay must be"),
-                (task.options, {"at": "2030-01-31T09:00"}, "at must be .* with a time zone"),
-                (task.schedule, {"tz": "UTC"}, "mean timezone"),
-                (task.schedule, {"timezone": timezone(timedelta(hours=1))}, "timezone must be"),
-                (app.job("q", "a").result, {"timeout_ms": 5}, "mean timeout"),
-                (app.queues["q"].jobs, {"withArgs": True}, "mean with_args"),
-                (Limit, {"max": 5}, "mean rate"), (Debounce, {"maxWait": 5}, "mean max_wait"),
-            ]:
-                with self.subTest(options):
-                    self.assertRaisesRegex((TypeError, ValueError), text, call, **options)
+        for call, options, text in [
+            (App, {"broker": ""}, "App has no option broker; did you mean url"),
+            (App, {"task_defaults": {"attempts": 3}}, "mean retries"),
+            (App, {"track": "no"}, "option track"), (App, {"strict": True}, "no option strict$"),
+            (app.task, {"max_retries": 3}, "mean retries"),
+            (app.task, {"rate_limit": "1/s"}, "set limit with app.queue"),
+            (app.task, {"backoff": 5}, "backoff"), (app.task, {"retry_on": 5}, "retry_on"),
+            (app.workflow, {"timeoutMs": 5}, "mean timeout"),
+            (app.work, {"concurrency": "5"}, "option concurrency"),
+            (task.options, {"countdown": 5}, "mean delay"),
+            (task.options, {"delay": "soon"}, "delay must be"),
+            (task.options, {"at": "2030-01-31T09:00"}, "at must be .* with a time zone"),
+            (task.schedule, {"tz": "UTC"}, "mean timezone"),
+            (task.schedule, {"timezone": timezone(timedelta(hours=1))}, "timezone must be"),
+            (app.job("q", "a").result, {"timeout_ms": 5}, "mean timeout"),
+            (app.queues["q"].jobs, {"withArgs": True}, "mean with_args"),
+            (Limit, {"max": 5}, "mean rate"), (Debounce, {"maxWait": 5}, "mean max_wait"),
+        ]:
+            with self.subTest(options):
+                self.assertRaisesRegex((TypeError, ValueError), text, call, **options)
 
 
 class Forms(Case):
@@ -141,6 +148,30 @@ class Forms(Case):
 
         declare(self.app, Opaque, remote=True).enqueue([1])
         self.assertEqual(self.jobs.enqueued[0].args, {"value": [1]})
+
+    def test_a_tuple_may_arrive_as_a_list(self) -> None:
+        declare(self.app).enqueue({"point": (1, 2)})
+        self.assertEqual(self.jobs.enqueued[0].args, {"value": {"point": [1, 2]}})
+
+    def test_a_task_has_the_parameters_of_its_decorator(self) -> None:
+        def publish(show: Report, day: date, note: str = "") -> list[object]:
+            return [show.totals, day.year]
+
+        def renames(show_id: int, *args: Any, **kwargs: Any) -> object:
+            return publish(Report({"id": show_id}), *args, **kwargs)
+
+        def closed(show_id: int, day: date) -> object:
+            return publish(Report({"id": show_id}), day)
+
+        def passes(*args: Any, **kwargs: Any) -> object:
+            return renames(*args, **kwargs)
+
+        for wrapper in wraps(publish)(renames), wraps(publish)(closed), wraps(renames)(passes):
+            task = self.app.task(name=uuid4().hex, track=True)(wrapper)
+            for job in task.enqueue(show_id=7, day=date.max), task.enqueue(7, day=date.max):
+                self.assertEqual(job.result(), [{"id": 7}, 9999])
+            self.assertRaises(TypeError, task.enqueue, show=7, day=date.max)
+            self.assertRaises(TypeError, task.enqueue, 7, day=date.max, unknown=1)
 
     def test_a_duration_can_be_any_kind_of_number(self) -> None:
         class Scalar:  # as an array without dimensions
@@ -206,7 +237,7 @@ class WithBroker(WorkerCase):
             self.app().queue(self.queue, **options)
 
     def test_a_worker_takes_text_a_zone_object_and_no_timeout(self) -> None:
-        app = self.app(strict=True)
+        app = self.app(name=self.queue)
         app.queue(self.queue, lease_time="2m", retry_delay="3s")
         task = app.task(queue=self.queue, name="seven", timeout=None, track=True)(lambda: 7)
         task.schedule(cron="0 0 29 2 *", timezone=ZoneInfo("Europe/Rome"))
@@ -231,8 +262,8 @@ class WithBroker(WorkerCase):
         parent = self.run_program("-Wignore::DeprecationWarning", "-c", FORKING, self.queue)
         self.assertEqual((parent.wait(60), (self.folder / "stderr").read_text()), (0, ""))
 
-    def test_a_declaration_that_may_have_no_effect_warns_also_in_strict_mode(self) -> None:
-        app = self.app(strict=True)
+    def test_a_declaration_that_may_have_no_effect_warns_or_raises(self) -> None:
+        app = self.app(name=self.queue)
         task = declare(app, queue=self.other, name="far", remote=True)
         app.consumer(self.queue)(print)
         app.on_failure(print)
@@ -240,14 +271,13 @@ class WithBroker(WorkerCase):
 
         async def work() -> None:
             async with app.running():
-                app.consumer("late")(print)
-                app.on_start(print)
+                for late in app.consumer("late"), app.task(queue="late"), app.on_start:
+                    self.assertRaisesRegex(RuntimeError, "before the worker", late, lambda: None)
 
         with self.assertLogs("queen_broker", "WARNING") as logs:
             task.schedule(cron="0 0 29 2 *")
             app.queue(self.other, concurrency=2)
             asyncio.run(work())
         for text in ["schedule far is declared after", "-other is declared after",
-                     "its concurrency has no effect", "its failure hook has no effect",
-                     "consumer of queue late is declared after", "start hook is declared after"]:
+                     "its concurrency has no effect", "its failure hook has no effect"]:
             self.assertIn(text, "\n".join(logs.output))

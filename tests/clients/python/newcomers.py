@@ -16,7 +16,7 @@ class Doc:
         raise FileNotFoundError(self.path)
 
 
-app = App(strict=True)
+app = App()
 
 
 @app.task(retries=0)
@@ -28,14 +28,13 @@ class Newcomers(unittest.TestCase):
         for name in ("delay", "apply_async"):
             self.assertRaisesRegex(AttributeError, "enqueue", getattr, remind, name)
 
-    def test_a_lost_time_zone_is_a_warning_in_strict_mode(self) -> None:
-        with capture(app):
-            with self.assertNoLogs("queen_broker"):
-                remind.enqueue([datetime(2027, 3, 24, 9, tzinfo=each)
-                                for each in (timezone.utc, ZoneInfo("UTC"), None)])
-            with self.assertLogs("queen_broker") as logs:
+    def test_a_time_zone_that_would_be_lost_is_rejected(self) -> None:
+        with capture(app) as jobs:
+            remind.enqueue([datetime(2027, 3, 24, 9, tzinfo=each)
+                            for each in (timezone.utc, ZoneInfo("UTC"), None)])
+            with self.assertRaisesRegex(TypeError, "without its time zone; convert it to UTC"):
                 remind.enqueue([datetime(2027, 3, 24, 9, tzinfo=ZoneInfo("Europe/London"))])
-        self.assertIn("without its time zone", logs.output[0])
+        self.assertEqual(len(jobs.enqueued), 1)
 
     def test_the_error_of_a_constructor_is_named_without_its_text(self) -> None:
         with capture(app) as jobs, self.assertLogs("queen_broker"):

@@ -165,9 +165,9 @@ class Embedding(WorkerCase):
             self.events.wait("host stopped", pid=host.pid)
 
     def test_a_failure_is_logged_while_the_host_goes_on(self):
-        host = self.run_program("host.py", "running", declare={"no_such_option": 1})
+        host = self.run_program("host.py", "running", declare={"ordering": "sideways"})
         eventually(lambda: [each for each in self.events.find("log", level="ERROR")
-                            if "noSuchOption" in each["text"]])
+                            if "ordering" in each["text"]])
         self.events.wait("unhealthy")
         host.terminate()
         self.assertEqual(host.wait(60), 1)

@@ -19,8 +19,8 @@ import asgiref.sync
 import pydantic
 
 from queen_broker import (
-    App, ArgumentError, Job, JobFailedError, PermanentError, Postpone, StepError, ValidationError,
-    WaitTimeoutError, current_job,
+    App, ArgumentError, Job, JobFailedError, PermanentError, Postpone, StepError, WaitTimeoutError,
+    current_job,
 )
 from queen_broker.testing import capture
 
@@ -70,7 +70,7 @@ def declared(n: int) -> int:
 
 class Case(unittest.TestCase):
     def setUp(self):
-        self.app = App(NOWHERE, strict=True)
+        self.app = App(NOWHERE)
         self.jobs = self.enterContext(capture(self.app))
         self.enterContext(mock.patch.object(logging, "lastResort", logging.NullHandler()))
 
@@ -150,20 +150,20 @@ class Arguments(Case):
             self.assertIn(text, str(raised.exception))
             self.assertEqual(self.jobs.enqueued[-1].attempts, 10)
 
-    def test_an_invalid_value_is_not_retried_and_its_error_names_only_the_field(self):
+    def test_an_invalid_value_is_retried_and_its_error_names_only_the_field(self):
         for annotation, value, name in [
             (UUID, SECRET, "value is"), (Colour, SECRET, "value is"),
             (list[Line], [{"price": SECRET}], "value[0].price is"),
             (dict[str, date], {SECRET: SECRET}, "value[...] is"),
             (Customer | None, {"id": str(uuid4()), "age": SECRET}, "value.age is"),
         ]:
-            with self.subTest(annotation), self.assertRaises(ValidationError) as raised:
+            with self.subTest(annotation), self.assertRaises(ArgumentError) as raised:
                 self.arrives(annotation, value)
             job = self.jobs.enqueued[-1]
             self.assertIn(name, str(raised.exception))
             logged = "".join(traceback.format_exception(job.error))
             self.assertNotIn(SECRET, job.last_error + logged)
-            self.assertEqual((job.state, job.attempts), ("dead", 1))
+            self.assertEqual((job.state, job.attempts), ("dead", 10))
 
 
 class Calls(Case):
@@ -184,10 +184,11 @@ class Calls(Case):
         self.assertIsNone(second.connection)
 
     def test_an_invalid_policy_is_rejected_where_it_is_declared(self):
-        for options in ({"retries": -1}, {"retries": 1.5}, {"backoff": (9, 1)}, {"expires": -1},
+        for options in ({"retries": -1}, {"backoff": (9, 1)}, {"expires": -1},
                         {"backoff": (1, 10**9)}, {"timeout": 0}):
             with self.subTest(options), self.assertRaises(ValueError):
                 App(NOWHERE).task(**options)(lambda: None)
+        self.assertRaises(TypeError, App(NOWHERE).task, retries=1.5)
 
 
 class Middleware(Case):

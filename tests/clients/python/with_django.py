@@ -47,14 +47,9 @@ class Django(WorkerCase):
         self.assertEqual(self.run_django("blog.scripts", "two_tests").wait(60), 0,
                          (self.folder / "stderr").read_text())
 
-    def test_other_callbacks_of_a_commit_run_while_the_broker_is_down(self):
+    def test_an_outage_raises_after_the_other_callbacks(self) -> None:
         url = f"http://127.0.0.1:{self.enterContext(reserve_port()).getsockname()[1]}"
-        self.assertEqual(self.errors_of_commit(URL=url, PUSH_TIMEOUT=0.1), [])
-
-    def test_an_option_raises_an_outage_after_the_other_callbacks(self) -> None:
-        url = f"http://127.0.0.1:{self.enterContext(reserve_port()).getsockname()[1]}"
-        self.assertEqual(self.errors_of_commit(URL=url, PUSH_TIMEOUT=2.5, RAISE_ON_OUTAGE=True),
-                         ["UnavailableError"])
+        self.assertEqual(self.errors_of_commit(URL=url, PUSH_TIMEOUT=2.5), ["UnavailableError"])
 
     def test_a_rejected_job_raises_after_the_other_callbacks(self) -> None:
         proxy = self.proxy()
@@ -73,8 +68,12 @@ class Django(WorkerCase):
         self.enqueue("export")
         self.run_django("django", "queen_worker", "--processes", 1)
         self.events.wait("end", n="export")
-        self.events.wait_for_log("runs in UTC, not in Europe/Rome")
         self.assertEqual(eventually(lambda: self.broker.timers(self.queue))[0]["cron"], "0 1 1 1 *")
+
+    def test_a_schedule_must_name_its_zone_unless_django_uses_utc(self) -> None:
+        self.run_django("blog.scripts", "schedule_without_a_zone")
+        for each in self.events.wait("raised", 2):
+            self.assertIn('needs a timezone, such as "Europe/Rome"', each["text"])
 
     def check_transactions(self, deferred, **settings):
         script = self.run_django("blog.scripts", "transactions", **settings)
@@ -115,6 +114,8 @@ class Django(WorkerCase):
         self.run_django("blog.scripts", "tasks_framework")
         self.events.wait("results", values=[[2, 1], "hello ada"], error="ZeroDivisionError",
                          later="READY", attempts=[1, 2])
+        self.events.wait("finished", task="divide", priority=100, is_timed=True)
+        self.events.wait("read", priority=-7, queue=self.other, is_due_as_sent=True, args=["later"])
         self.events.wait("finished", task="leave", status="FAILED")
         self.events.wait("staged", status="READY", short_id=True)
         self.assertEqual([each["status"] for each in self.events.find("finished", task="patient")],

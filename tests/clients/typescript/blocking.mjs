@@ -173,7 +173,7 @@ export default function () {
   });
 
   it('leaves the signals to the host of an embedded worker, and reports a failed start', async (t) => {
-    const app = createApp(t);
+    const app = createApp(t, { name: 'bad' });
     app.task('bad', { queue: await broker.queue() }, () => {}).schedule({}, { cron: 'often' });
     const worker = app.serve();
     assert.equal(process.listenerCount('SIGTERM'), 0);

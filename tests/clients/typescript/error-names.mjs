@@ -11,7 +11,7 @@ const named = (value, Base = Error) => Object.defineProperty(class extends Base 
 function createApp() {
   const warnings = [];
   const logger = { info() {}, warn: (text) => warnings.push(text), error() {} };
-  const app = new App('http://127.0.0.1:1', { strict: true, logger });
+  const app = new App('http://127.0.0.1:1', { logger });
   return { app, jobs: capture(app), warnings };
 }
 
@@ -73,7 +73,7 @@ export default function () {
     assert.deepEqual(seen, ['Declined', 'Declined']);
   });
 
-  it('warns of a listed class whose name looks minified, and does not throw in strict mode', () => {
+  it('warns of a listed class whose name looks minified', () => {
     const { app, warnings } = createApp();
     const Declined = named('a');
     app.workflow('keyed', { errors: { Declined }, noRetryOn: [Declined] }, () => {});

@@ -1,5 +1,6 @@
 // The start and end of a worker inside a program, and what an App rejects.
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { spawnSync } from 'node:child_process';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -32,7 +33,7 @@ export default function () {
     await broker.depthIs(queue, 0, 0);
   });
 
-  it('reports what a running worker would never run', async (t) => {
+  it('rejects what a running worker would never run', async (t) => {
     const app = createApp(t);
     const [queue, other] = [await broker.queue(), await broker.queue()];
     const task = app.task('first', { queue }, () => undefined);
@@ -41,19 +42,16 @@ export default function () {
     app.serve({ queues: [other] });
     assert.throws(() => task.onFailure(() => undefined), /before the worker starts/);
     app.serve();
-    assert.ok(!app.logged.some((line) => line.includes('is declared after')));
-    const added = await broker.queue();
-    const job = await app.task('late', { queue: added, track: true }, () => 6).enqueue({});
-    app.consumer(await broker.queue(), {}, () => undefined);
-    await app.logs(/^warn: task late .* after the worker has started/);
-    await app.logs(/^warn: a consumer .* after the worker has started/);
-    app.serve({ queues: [added] });
-    assert.equal(await job.result(), 6);
+    assert.throws(
+      () => app.task('late', { queue: 'added' }, () => 6),
+      /task late of the new queue added before the worker/,
+    );
+    assert.throws(() => app.consumer('added', {}, () => undefined), /a consumer before the worker/);
     assert.equal(await (await app.task('late', { queue, track: true }, () => 7).enqueue({})).result(), 7);
   });
 
-  it('warns of a declaration that may have no effect, also in strict mode', async (t) => {
-    const app = createApp(t, { strict: true });
+  it('warns of a declaration that may have no effect, and rejects one that has none', async (t) => {
+    const app = createApp(t, { name: randomUUID() });
     const queue = await broker.queue();
     const task = app.task('far', { queue });
     app.consumer(await broker.queue(), {}, () => undefined);
@@ -62,8 +60,8 @@ export default function () {
     task.schedule({}, { cron: '0 0 29 2 *' });
     app.queue(queue, { concurrency: 2 });
     app.serve();
-    app.onStart(() => undefined);
-    for (const late of ['schedule far', 'queue .*', 'a start hook']) {
+    assert.throws(() => app.onStart(() => undefined), /before the worker starts/);
+    for (const late of ['schedule far', 'queue .*']) {
       await app.logs(new RegExp(`^warn: ${late} is declared after`));
     }
     await app.logs(/^warn: .* its options have no effect/);
@@ -71,22 +69,6 @@ export default function () {
   });
 
   const query = () => Promise.resolve([]);
-  for (const [what, args, options, warning, stored] of [
-    ['NaN', { price: NaN, most: Infinity }, {}, /price is NaN/, { args: { price: null, most: null } }],
-    ['an object as a partition', {}, { partition: { toJSON: () => 'p' } }, /toJSON/, { partition: 'p' }],
-    ["TypeORM's pool", {}, { connection: { query, getRepository() {} } }, /is a pool/, { inTransaction: true }],
-    ["pg-promise's pool", {}, { connection: { query, $pool: {} } }, /is a pool/, { inTransaction: true }],
-  ]) {
-    it(`accepts ${what} with one warning`, async (t) => {
-      const app = createApp(t);
-      const jobs = capture(app);
-      await app.task('plain', {}).enqueue(args, options);
-      await app.task('checked', { schema: z.any() }).enqueue(args, options);
-      assert.deepEqual([jobs.enqueued.length, app.logged.length], [2, 1]);
-      assert.match(app.logged[0], warning);
-      for (const job of jobs.enqueued) assert.deepEqual(job, { ...job, ...stored });
-    });
-  }
 
   it('takes integers as ids but no fractions, and a transaction of TypeORM', async (t) => {
     const app = createApp(t);

@@ -11,6 +11,7 @@ import { z } from 'zod';
 import { broker, createApp } from './support.mjs';
 
 class Money {
+  cents = 5;
   format() {}
 }
 
@@ -28,7 +29,10 @@ const run = (handler) => async (app, jobs) => {
 const MISTAKES = [
   [/enqueue of task mail has no option delay; did you mean delayMs\?/, enqueue({}, { delay: 3_600_000 })],
   [/no option countdown; did you mean delayMs/, (app) => app.push('q', 1, { countdown: 5 })],
-  [/no option prioirty; did you mean priority/, (app) => app.task('t', {}).call({}, { prioirty: 5 })],
+  [
+    /no option prioirty; did you mean priority/,
+    (app) => app.job('default', 'a').send('topic', 1, { start: app.task('t', {}).call({}, { prioirty: 5 }) }),
+  ],
   [/no option attempts; set retries with app.task/, enqueue({}, { attempts: 3 })],
   [/no option maxWait; did you mean maxWaitMs/, enqueue({}, { debounce: { key: 1, delayMs: 5, maxWait: 9 } })],
   [/no option tz; did you mean timezone/, (app) => app.task('t', {}).schedule({}, { cron: '0 0 * * *', tz: 'CET' })],
@@ -45,31 +49,41 @@ const MISTAKES = [
   [/step has no option attempts; did you mean retries/, run((job) => job.step('a', () => 1, { attempts: 2 }))],
   [/option track of task t must be true or false/, (app) => app.task('t', { track: 'false' })],
   [/options of task t must be an object, not a function/, (app) => app.task('t', fail)],
-  [/delayMs .* without a unit, which counts as milliseconds/, enqueue({}, { delayMs: '30' })],
-  [/Throttled is text without a unit.*fromRetryAfter/, run(() => Promise.reject(new Throttled('30')))],
+  [/delayMs .* without a unit/, enqueue({}, { delayMs: '30' })],
+  [/delay is text without a unit.*fromRetryAfter/, run(() => Promise.reject(new Throttled('30')))],
   [/argument due of task mail, a value of type Date/, enqueue({ due: [{ at: new Date() }] })],
-  [/Money will arrive as plain JSON/, enqueue({ price: new Money() })],
-  [/Map will not survive JSON/, enqueue({ totals: new Map() }, {}, z.any())],
-  [/a function will not arrive/, enqueue({ fail })],
+  [/Money would arrive as plain JSON/, enqueue({ price: new Money() })],
+  [/Map would not survive JSON/, enqueue({ totals: new Map() }, {}, z.any())],
+  [/a function would not arrive/, enqueue({ fail })],
   [/undefined in an array/, enqueue({ list: [undefined] })],
-  [/price is NaN/, enqueue({ price: NaN })],
+  [/argument price of task mail, NaN would arrive as null/, enqueue({ price: NaN })],
+  [/Infinity would arrive as null/, enqueue({ total: Object.assign(new Money(), { most: Infinity }) }, {}, z.any())],
+  [/Date would not survive JSON/, enqueue({ due: new Date('soon') }, {}, z.any())],
+  [/headers, a value of type Set/, enqueue({}, { headers: { roles: new Set() } })],
+  [/nested too deeply.*512 levels/, enqueue({ tree: JSON.parse('['.repeat(990) + ']'.repeat(990)) })],
+  [/partition must be a string or an integer/, enqueue({}, { partition: { toJSON: () => 'p' } })],
+  [/connection is a pool/, enqueue({}, { connection: { query: fail, getRepository() {} } })], // TypeORM's
+  [/is a pool/, enqueue({}, { connection: { query: fail, $pool: {} } })], // pg-promise's
 ];
 
 export default function () {
   for (const [text, make] of MISTAKES) {
-    it(`warns, or throws in strict mode: ${text.source}`, async (t) => {
-      const [lenient, strict] = [createApp(t), createApp(t, { strict: true })];
-      await make(lenient, capture(lenient));
-      assert.equal(lenient.logged.length, 1);
-      assert.match(lenient.logged[0], text);
-      await assert.rejects(async () => make(strict, capture(strict)), text);
+    it(`rejects a mistake: ${text.source}`, async (t) => {
+      const app = createApp(t);
+      const jobs = capture(app);
+      await assert.rejects(async () => make(app, jobs), text);
+      assert.deepEqual(
+        jobs.enqueued.filter(({ task }) => task !== 'flow'),
+        [],
+      );
     });
   }
 
   it('checks the options of an App, a worker and a handle', async (t) => {
-    assert.match(createApp(t, { defaultJobOptions: {} }).logged[0], /did you mean taskDefaults/);
+    assert.throws(() => createApp(t, { defaultJobOptions: {} }), /did you mean taskDefaults/);
+    assert.throws(() => createApp(t, { strict: true }), /App has no option strict$/);
     assert.throws(() => createApp(t, { taskDefaults: { attempts: 3 } }), /did you mean retries/);
-    const app = createApp(t, { strict: true });
+    const app = createApp(t);
     await assert.rejects(app.work({ grace: 5 }), /did you mean graceMs/);
     await assert.rejects(app.job('q', 'a').result({ timeout: 5 }), /did you mean timeoutMs/);
     assert.throws(() => app.task('t', { atMostOnce: true }), /must be tracked/);
@@ -77,7 +91,7 @@ export default function () {
   });
 
   it('accepts plain data of any realm or class, and what a schema can restore', async (t) => {
-    const app = createApp(t, { strict: true });
+    const app = createApp(t);
     const jobs = capture(app);
     const task = app.task('plain', {});
     await task.enqueue({ a: runInNewContext('({ b: [{}] })'), c: new Fields(), d: undefined, e: Object.create(null) });
@@ -88,8 +102,35 @@ export default function () {
     assert.equal(jobs.enqueued.length, 3);
   });
 
+  it('stores a result as JSON, unless that would lose content', async (t) => {
+    const app = createApp(t);
+    capture(app);
+    const result = async (value) => (await app.task(randomUUID(), { track: true }, () => value).enqueue({})).result();
+    assert.deepEqual(await result([new Date(0), new Money(), undefined]), [
+      '1970-01-01T00:00:00.000Z',
+      { cents: 5 },
+      null,
+    ]);
+    for (const value of [new Set([1]), { totals: new Map() }, [NaN], { error: new Error('no') }]) {
+      await assert.rejects(result(value), { name: 'LostResultError' });
+    }
+  });
+
+  it('lets parallel enqueues wait for room, in their order and also through close', async (t) => {
+    const app = createApp(t, { maxBufferBytes: 1000 });
+    const task = app.task('step', { queue: await broker.queue() });
+    const numbers = [...Array(100).keys()];
+    const receipts = Promise.all(numbers.map((n) => task.enqueue({ n })));
+    await app.close();
+    assert.deepEqual(
+      (await broker.take(task.queue)).map(({ data }) => data.args.n),
+      numbers,
+    );
+    assert.equal((await receipts).length, 100);
+  });
+
   it('takes durations and times as text', async (t) => {
-    const app = createApp(t, { strict: true, pushTimeoutMs: '5s' });
+    const app = createApp(t, { pushTimeoutMs: '5s' });
     const jobs = capture(app);
     const task = app.task('mail', { timeoutMs: '1h', backoffMs: ['1s', '5m'] }, fail);
     const delays = { '250ms': 250, '30s': 30_000, '1.5m': 90_000, '2h': 7_200_000, '1d': 86_400_000 };
@@ -105,7 +146,7 @@ export default function () {
   });
 
   it('sleeps for a duration as text, and until a saved date', async (t) => {
-    const app = createApp(t, { strict: true });
+    const app = createApp(t);
     const jobs = capture(app);
     await run(async (job) => {
       await job.sleep('first', '5m');
@@ -128,7 +169,7 @@ export default function () {
   it('never turns a missing Retry-After header into a delay of 0', () => {
     for (const Class of [Throttled, Postpone, Retry]) {
       assert.deepEqual(
-        [null, '30', '30s'].map((delay) => new Class(delay).delayMs),
+        [null, 30, '30s'].map((delay) => new Class(delay).delayMs),
         [10_000, 30, 30_000],
       );
     }
@@ -178,7 +219,7 @@ export default function () {
 
   it('runs a task without a timeout, and knows every option of the broker', async (t) => {
     const queue = randomUUID();
-    const app = createApp(t, { strict: true, taskDefaults: { timeoutMs: 1 } });
+    const app = createApp(t, { taskDefaults: { timeoutMs: 1 } });
     app.queue(queue, { leaseTime: '2m', retryDelay: '3s' });
     const slow = (_, { signal }) => sleep(200, 7, { signal });
     const task = app.task('slow', { queue, track: true, retries: 0, timeoutMs: Infinity }, slow);
@@ -189,6 +230,6 @@ export default function () {
     assert.equal(await (await task.enqueue({})).result({ timeoutMs: '1m' }), 7);
     const { options } = await broker.call(`resources/queues/${queue}`);
     assert.deepEqual([options.leaseTime, options.retryDelay], [120, 3000]);
-    createApp(t, { strict: true }).queue(queue, options);
+    createApp(t).queue(queue, options);
   });
 }

@@ -65,7 +65,7 @@ export default function () {
     const app = createApp(t);
     const card = z.string().refine((text) => text.length === 4, { error: ({ input }) => `bad card ${input}` });
     const schema = z.object({ due: z.coerce.date(), card });
-    const task = app.task('pay', { queue, schema, track: true }, ({ due }) => due.getUTCFullYear());
+    const task = app.task('pay', { queue, schema, track: true, retries: 0 }, ({ due }) => due.getUTCFullYear());
     const job = await task.enqueue({ due: new Date('2031-05-06'), card: '1234' });
     await broker.enqueue(queue, 'pay', [{ due: '2031-05-06', card: 'secret' }]);
     app.serve();
@@ -172,15 +172,10 @@ export default function () {
 
   it('rejects invalid options', (t) => {
     const app = createApp(t);
-    for (const options of [
-      { retries: -1 },
-      { retries: 1.5 },
-      { backoffMs: [9, 1] },
-      { backoffMs: 5 },
-      { expiresMs: 0 },
-    ]) {
+    for (const options of [{ retries: -1 }, { retries: 1.5 }, { backoffMs: [9, 1] }, { expiresMs: 0 }]) {
       assert.throws(() => app.task('bad', options, fail), RangeError);
     }
+    assert.throws(() => app.task('bad', { backoffMs: 5 }, fail), TypeError);
     assert.throws(() => app.queue('bad', { concurrency: 0 }), RangeError);
   });
 }

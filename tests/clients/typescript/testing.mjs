@@ -29,13 +29,13 @@ export default function () {
     const app = createApp(t, {}, proxy.url);
     const task = app.task('mail', { queue: 'q' });
     const jobs = capture(app);
-    await task.enqueue({ at: new Date(0) }, { id: 'a', delayMs: 5, connection: assert.fail });
+    await task.enqueue({ to: 'ada', cc: undefined }, { id: 'a', delayMs: 5, connection: assert.fail });
     assert.equal((await task.enqueue({}, { id: 'a' })).duplicate, true);
     await assert.rejects(task.enqueue({}, { connection: new pg.Pool() }), /is a pool/);
     await jobs.run();
     assert.deepEqual(
       jobs.enqueued.map(({ task, args, delayMs, inTransaction, state }) => [task, args, delayMs, inTransaction, state]),
-      [['mail', { at: '1970-01-01T00:00:00.000Z' }, 5, true, 'waiting']],
+      [['mail', { to: 'ada' }, 5, true, 'waiting']],
     );
     assert.deepEqual(proxy.requests, []);
     jobs.restore();
@@ -56,7 +56,7 @@ export default function () {
       return tags.size;
     });
     const jobs = capture(app);
-    await assert.rejects(parent.enqueue({ tags: new Set() }), { name: 'ArgumentError', message: /args\.tags$/ });
+    await assert.rejects(parent.enqueue({ tags: 'a' }), { name: 'ArgumentError', message: /args\.tags$/ });
     assert.equal(await (await parent.enqueue({ tags: ['a', 'a'] })).result(), 1);
     await jobs.run();
     assert.deepEqual(seen, ['parent 1 false', 'child 1 false', 'child 2 true']);

@@ -11,7 +11,7 @@ import time
 
 from queen_broker import App
 
-app = App(name="shop", strict=True)
+app = App(name="shop")
 
 # The task of each queue, its jobs per second, and the mean seconds of a job.
 WORK = {"mail": ("send", 14, 0.4), "webhooks": ("deliver", 20, 0.3), "thumbnails": ("resize", 6, 1.2),

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypedDict, TypeVar, c
 from .base.arguments import Signature
 from .base.background import complete
 from .base.durations import Backoff, Duration, check_retries, limit
-from .base.options import Mistakes, Options, checked, checked_constructor, to_queue_options
+from .base.options import Options, Warnings, checked, checked_constructor, to_queue_options
+from .base.round_trip import require_unchanged
 from .client.admin import Queues
 from .client.groups import Position, to_subscription
 from .client.handle import JobHandle
@@ -72,19 +73,17 @@ class _Parts:
         token: Token | None = None, tenant: str | None = None, tls: Tls | None = None,
         headers: Mapping[str, str] | None = None, push_timeout: Duration = 30,
         max_buffer_bytes: int = 64 * 2**20, track: bool = False,
-        task_defaults: TaskDefaults | None = None, strict: bool = False, guess_races: bool = True,
+        task_defaults: TaskDefaults | None = None, guess_races: bool = True,
         store_logs: bool = False,
     ) -> None:
-        self._mistakes = Mistakes(strict)
+        self._warnings = Warnings()
         self._task_defaults: dict[str, Any] = {**_TASK_DEFAULTS, **(task_defaults or {})}
-        options = Options("task_defaults", TaskDefaults.__annotations__)
-        if problems := options.wrong_types(self._task_defaults):
-            raise TypeError(problems[0])
+        Options("task_defaults", TaskDefaults.__annotations__).check(self._task_defaults)
         self._track = track
         self._guess_races = guess_races
         self._brokers = Brokers(url, token, tenant, tls, headers)
         self._registry = Registry(
-            name, self._mistakes, lambda *emitted: self._producer.prepare_emitted(*emitted),
+            name, self._warnings, lambda *emitted: self._producer.prepare_emitted(*emitted),
             store_logs)
         self._producer: Producer = Producer(
             self._brokers, self._registry, limit("push_timeout", push_timeout), max_buffer_bytes)
@@ -99,7 +98,7 @@ class App(_Parts):
 
     url: One or more brokers. The default is QUEEN_URL (comma-separated), or else the local broker.
     name: Makes the App the owner of its queue options and schedules, so that those that leave the
-        code are removed. Give different programs different names.
+        code are removed. Give different programs different names. A schedule needs one.
     token: A bearer token, or a function that is called in a thread for the first token and whenever
         a broker rejects one. The default is QUEEN_TOKEN.
     tenant: The tenant's UUID, unless the token names it.
@@ -111,7 +110,6 @@ class App(_Parts):
         BufferFullError.
     track: Tracks every task that does not say `track=False`.
     task_defaults: Options for every task and workflow that does not give its own.
-    strict: Raises TypeError instead of logging a warning about an option or an argument.
     guess_races: If False, only `Job.race` withdraws a losing `receive`. New programs should set it.
     store_logs: Stores what the handlers of tracked jobs log through `logging`, with each job.
     """
@@ -123,7 +121,7 @@ class App(_Parts):
             token: Token | None = ..., tenant: str | None = ..., tls: Tls | None = ...,
             headers: Mapping[str, str] | None = ..., push_timeout: Duration = ...,
             max_buffer_bytes: int = ..., task_defaults: TaskDefaults | None = ...,
-            strict: bool = ..., guess_races: bool = ..., track: Literal[True],
+            guess_races: bool = ..., track: Literal[True],
             store_logs: bool = ...,
         ) -> "_TrackingApp": ...
 
@@ -133,7 +131,7 @@ class App(_Parts):
             token: Token | None = ..., tenant: str | None = ..., tls: Tls | None = ...,
             headers: Mapping[str, str] | None = ..., push_timeout: Duration = ...,
             max_buffer_bytes: int = ..., task_defaults: TaskDefaults | None = ...,
-            strict: bool = ..., guess_races: bool = ..., track: bool = ...,
+            guess_races: bool = ..., track: bool = ...,
             store_logs: bool = ...,
         ) -> AnyApp: ...
 
@@ -197,7 +195,7 @@ class App(_Parts):
         former_queues: Earlier queues, in which jobs may still wait.
         other_queues: The queues that `options(queue=...)` can choose besides `queue`.
         retry_on, no_retry_on: The exception classes after which a job is retried, and is not.
-        track: Enqueueing returns a JobHandle, and the broker stores the function's return value.
+        track: Enqueueing returns a JobHandle, with the job's state and return value.
         at_most_once: A tracked job that has started becomes a dead letter after any failure, crash
             or interruption, instead of starting again.
         batch: The function takes a list of jobs, each with its `args`. If the task is tracked, it
@@ -266,8 +264,6 @@ class App(_Parts):
         delay: Duration = 0,
     ) -> Callable[[Callable[P, R]], Task[P, R, Any]]:
         check_retries(None, backoff)
-        if any(isinstance(each, str) for each in (aliases, former_queues, other_queues)):
-            raise TypeError("aliases, former_queues and other_queues must be lists, not strings")
         retried, fatal = ((each,) if isinstance(each, type) else tuple(each)
                           for each in (retry_on, no_retry_on))
 
@@ -287,7 +283,7 @@ class App(_Parts):
                 retries, backoff, None if expires is None else limit("expires", expires),
                 is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
                 no_retry_on=fatal, at_most_once=at_most_once, interruptible=interruptible,
-                mistakes=self._mistakes, find_job=self.job, batch=batch,
+                warnings=self._warnings, find_job=self.job, batch=batch,
                 guesses_races=self._guess_races, resume_priority=resume_priority,
                 function=function, check_args=lambda args: task._arguments((), args))
             queues = [queue, *other_queues]
@@ -296,8 +292,8 @@ class App(_Parts):
             for each in dict.fromkeys([*queues, *(() if remote else former_queues)]):
                 self._registry.add_task(each, [task_name, *aliases], handler, remote)
                 self._registry.queue(each).keyed |= key is not None and each in queues
-                if each not in queues:
-                    self._registry.moves += [(task_name, each, target) for target in queues]
+            self._registry.moves += [(task_name, former, target) for target in queues
+                                     for former in former_queues if former not in queues]
             return task
 
         return declare
@@ -323,7 +319,7 @@ class App(_Parts):
             raise ValueError(f"queue {name} is already declared")
         if concurrency is not None and concurrency < 1:
             raise ValueError(f"concurrency must be positive, not {concurrency}")
-        given = to_queue_options(name, options, self._mistakes)
+        given = to_queue_options(name, options)
         limits = to_options(limit, limit_per_key)
         if both := given.keys() & limits.keys():
             raise ValueError(f"queue {name} has {min(both)} both as an option and in a Limit")
@@ -364,9 +360,9 @@ class App(_Parts):
             handler = Handler(
                 _with_batch(function) if batch else function, inspect.iscoroutinefunction(function),
                 limit("timeout", timeout), retries=retries, backoff=backoff, group=group,
-                mistakes=self._mistakes, batch=batch, guesses_races=self._guess_races,
+                warnings=self._warnings, batch=batch, guesses_races=self._guess_races,
                 function=function)
-            self._registry.warn_if_working(f"a consumer of queue {queue}")
+            self._registry.require_no_worker(f"a consumer of queue {queue}")
             self._registry.consumers.append(
                 Subscription(queue, group, handler, start=position, has_batches=bool(batch)))
             return function
@@ -388,7 +384,7 @@ class App(_Parts):
                 function, inspect.iscoroutinefunction(function), limit("timeout", timeout),
                 stores_result=True, retries=retries, backoff=backoff,
                 expires=None if expires is None else limit("expires", expires),
-                mistakes=self._mistakes, find_job=self.job, guesses_races=self._guess_races,
+                warnings=self._warnings, find_job=self.job, guesses_races=self._guess_races,
                 function=function))
             return function
 
@@ -420,7 +416,7 @@ class App(_Parts):
 
     def on_start(self, hook: OnEvent) -> OnEvent:
         """Declares a function that each process which runs handlers calls before its first job."""
-        self._registry.warn_if_working("a start hook")
+        self._registry.require_no_worker("a start hook")
         self._registry.on_start.append(hook)
         return hook
 
@@ -437,6 +433,7 @@ class App(_Parts):
         connection: SqlConnection | None = None, debounce: Debounce | None = None,
     ) -> Receipt:
         """Pushes any JSON value to any queue. `Task.options` describes the options."""
+        require_unchanged(f"a message for queue {queue}", payload)
         job = NewJob(queue, payload, None, id, job_id, partition, priority, delay,
                      dict(headers or {}), connection, debounce=debounce)
         return complete(self._producer.push(job, False))
@@ -448,6 +445,7 @@ class App(_Parts):
         connection: SqlConnection | None = None, debounce: Debounce | None = None,
     ) -> Receipt:
         """Like `push`, for async callers."""
+        require_unchanged(f"a message for queue {queue}", payload)
         job = NewJob(queue, payload, None, id, job_id, partition, priority, delay,
                      dict(headers or {}), connection, debounce=debounce)
         return await self._producer.push(job, True)

@@ -1,6 +1,7 @@
 """The errors that the library raises, and those that a handler can raise."""
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import datetime
+from typing import Any
 
 from .base.durations import MAX_DELAY, Duration, retry_after, seconds
 
@@ -41,6 +42,22 @@ class BufferFullError(QueenError):
     """Too many messages are waiting to be sent. This one was not sent."""
 
 
+class PartialEnqueueError(QueenError):
+    """`enqueue_many` has stored only some of its jobs."""
+
+    def __init__(self, stored: Mapping[int, Any], failed: Mapping[int, BaseException]) -> None:
+        super().__init__(stored, failed)
+        self.stored = stored
+        """The receipts or handles of the stored jobs, by their positions from 0."""
+        self.failed = failed
+        """The error of each other job. One with an UnavailableError may have been stored."""
+
+    def __str__(self) -> str:
+        first = min(self.failed)
+        return (f"{len(self.stored)} of {len(self.stored) + len(self.failed)} jobs are stored; "
+                f"the first to fail is jobs[{first}]: {describe(self.failed[first])}")
+
+
 class JobNotFoundError(QueenError):
     """The broker does not know the job: it was never tracked, or its retention has passed."""
 
@@ -61,16 +78,24 @@ class PermanentError(Exception):
     """Raise this in a handler to make the job a dead letter without further retries."""
 
 
+class LostResultError(QueenError, PermanentError):
+    """A job has completed, but the value that it returned could not be stored."""
+
+
 class ValidationError(PermanentError, ValueError):
-    """A value does not match its annotation. The text names the field, and never the value."""
+    """A result does not match its annotation. The text names the field, and never the value."""
 
     _raised: tuple[str, ...] = ()
     """The classes of the errors that the conversion has raised."""
 
 
 class ArgumentError(TypeError):
-    """An argument or a field is missing or unknown. Another version may accept it, so the job is
-    retried."""
+    """An argument is missing, unknown or invalid. The text names the field, and never the value.
+
+    The job is retried, because a worker with other code may accept it.
+    """
+
+    _raised: tuple[str, ...] = ()
 
 
 class StepError(QueenError, PermanentError):
@@ -104,11 +129,11 @@ class UnknownTask(LookupError):
 class Postpone(Exception):
     """Raise this in a handler to run the job again after `delay` seconds.
 
-    It counts as neither a failure nor a delivery.
+    It counts as neither a failure nor a delivery. A delay of over a week ends after a week.
     """
 
     def __init__(self, delay: Duration) -> None:
-        self.delay = seconds("delay", delay, MAX_DELAY)
+        self.delay = min(seconds("delay", delay), MAX_DELAY)
         super().__init__(self.delay)
 
 
@@ -129,18 +154,27 @@ class Throttled(Postpone):
         """Takes the seconds or the date of an HTTP Retry-After header, and waits from a second to
         a week. A header that is missing or invalid gives the default delay."""
         delay = retry_after(header)
-        return cls(None if delay is None else min(max(delay, 1), MAX_DELAY), queue=queue)
+        return cls(None if delay is None else max(delay, 1), queue=queue)
 
 
 class Retry(Exception):
     """Raise this in a handler to fail, and to choose the delay before the next attempt."""
 
     def __init__(self, delay: Duration) -> None:
-        self.delay = seconds("delay", delay, MAX_DELAY)
+        self.delay = min(seconds("delay", delay), MAX_DELAY)
         super().__init__(self.delay)
 
     def __str__(self) -> str:
         return f"the handler asked for a retry in {self.delay:g} s"
+
+
+def name_job(error: Exception, index: int) -> None:
+    """Adds the position of the job that `enqueue_many` rejects, and keeps the error's class."""
+    text = f"jobs[{index}] is invalid, so no job was enqueued"
+    if type(error) in (TypeError, ValueError, QueenError, BrokerError):
+        error.args = (f"{text}: {error}",)
+    else:  # the application may read the arguments of its own error
+        vars(error).setdefault("__notes__", []).append(text)
 
 
 def is_invalid(error: Exception) -> bool:

@@ -1,4 +1,4 @@
-import { parseRetryAfter, type Duration } from './durations.js';
+import { isNumericText, parseRetryAfter, type Duration } from './durations.js';
 import { fixNames, nameOf } from './error-names.js';
 import { toMs } from './options.js';
 
@@ -36,7 +36,10 @@ export class UnavailableError extends QueenError {
 /** The broker is older than this library. Programs see a plain `QueenError`. */
 export class BrokerVersionError extends QueenError {}
 
-/** Too many messages are waiting to be sent. This one was not sent. */
+/** A queue would store readable payloads that should be encrypted. Programs see a plain `QueenError`. */
+export class EncryptionError extends QueenError {}
+
+/** The message has waited for room behind others that no broker has confirmed in time. It was not sent. */
 export class BufferFullError extends QueenError {
   override name = 'BufferFullError';
 }
@@ -67,7 +70,6 @@ export class WaitTimeoutError extends QueenError {
 const PERMANENT = Symbol.for('queen-broker.permanent');
 const POSTPONE = Symbol.for('queen-broker.postpone');
 const RETRY = Symbol.for('queen-broker.retry');
-const MISTAKE = Symbol.for('queen-broker.mistake');
 const SUSPENDED = Symbol.for('queen-broker.suspended');
 
 /** Throw this in a handler to make the job a dead letter without further retries. */
@@ -79,14 +81,24 @@ export class PermanentError extends Error {
   }
 }
 
-/** A task's arguments do not match its schema. The message names the fields, and never their values. */
-export class ArgumentError extends PermanentError {
+/** A job has completed, but the value that it returned could not be stored. */
+export class LostResultError extends QueenError {
+  override name = 'LostResultError';
+
+  static {
+    Object.assign(this.prototype, { [PERMANENT]: true });
+  }
+}
+
+/**
+ * A task's arguments do not match its schema. The message names the fields, and never their values. The job is retried,
+ * because a worker with other code may accept them.
+ */
+export class ArgumentError extends TypeError {
   override name = 'ArgumentError';
 
-  /** A missing or unknown argument is `retried`, because another worker may have other code. */
-  constructor(message?: string, options?: ErrorOptions & { retried?: boolean }) {
-    super(message, options);
-    if (options?.retried) Object.defineProperties(this, { [PERMANENT]: { value: false }, [RETRY]: { value: true } });
+  static {
+    Object.assign(this.prototype, { [RETRY]: true });
   }
 }
 
@@ -123,30 +135,28 @@ export const MAX_DELAY_MS = 7 * 24 * 3600 * 1000;
 /** A guess. The Python library has the same value. */
 const DEFAULT_DELAY_MS = 10_000;
 
-/** A missing header must not become a delay of 0. An error knows no App, so it carries a mistake to the worker. */
-function toDelay(delay: Duration | '' | null, error?: Error): number {
+/** A missing header must not become a delay of 0. */
+function toDelay(delay: Duration | '' | null): number {
   if (delay === null || delay === '') return DEFAULT_DELAY_MS;
-  const ms = toMs(`the delay of ${error?.constructor.name}`, delay, (problem) => {
-    if (error)
-      Object.defineProperty(error, MISTAKE, { value: `${problem}; for a header, use Throttled.fromRetryAfter` });
-  });
-  checkRange('delayMs', ms, 0, MAX_DELAY_MS);
-  return ms;
+  if (isNumericText(delay)) {
+    throw new TypeError('the delay is text without a unit; for a header, use Throttled.fromRetryAfter');
+  }
+  const ms = toMs('the delay', delay);
+  checkRange('delayMs', ms, 0, Number.MAX_SAFE_INTEGER);
+  return Math.min(ms, MAX_DELAY_MS);
 }
 
-/** Describes what was wrong with the delay of a `Postpone` or a `Retry`. */
-export function mistakeOf(error: unknown): string | undefined {
-  return (Object(error) as { [MISTAKE]?: string })[MISTAKE];
-}
-
-/** Throw this in a handler to run the job again later. It counts as neither a failure nor a delivery. */
+/**
+ * Throw this in a handler to run the job again later. It counts as neither a failure nor a delivery. A delay of over a
+ * week ends after a week.
+ */
 export class Postpone extends Error {
   override name = 'Postpone';
   readonly delayMs: number;
 
   constructor(delayMs: Duration) {
     super(`postponed by ${toDelay(delayMs)} ms`);
-    this.delayMs = toDelay(delayMs, this);
+    this.delayMs = toDelay(delayMs);
   }
 
   static {
@@ -183,7 +193,7 @@ export class Retry extends Error {
 
   constructor(delayMs: Duration, options?: ErrorOptions) {
     super(`the handler asked for a retry in ${toDelay(delayMs)} ms`, options);
-    this.delayMs = toDelay(delayMs, this);
+    this.delayMs = toDelay(delayMs);
   }
 
   static {
@@ -213,8 +223,10 @@ fixNames({
   BrokerVersionError,
   BufferFullError,
   ChildFailedError,
+  EncryptionError,
   JobFailedError,
   JobNotFoundError,
+  LostResultError,
   PermanentError,
   Postpone,
   QueenError,
@@ -231,7 +243,7 @@ fixNames({
 
 /** Whether a caller that needs neither a broker nor a token, such as a transaction, may go on after a request's error. */
 export function isUnreachable(error: unknown): boolean {
-  return error instanceof QueenError && !(error instanceof BrokerVersionError);
+  return error instanceof QueenError && !(error instanceof BrokerVersionError || error instanceof EncryptionError);
 }
 
 /** Whether an error or a response says that the broker lacks a key, which only an operator can change. */

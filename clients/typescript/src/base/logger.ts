@@ -20,12 +20,8 @@ export const defaultLogger: Logger = {
 /** How many warnings are remembered. A guess. */
 const MAX_WARNINGS = 1000;
 
-/** Reports a call that can proceed, but probably not as it was meant. In strict mode, it throws. */
+/** Logs what an App cannot reject, because a correct program may do the same. */
 export type Warn = (message: string) => void;
-
-export const reject: Warn = (message) => {
-  throw new TypeError(message);
-};
 
 /** Returns a function that logs each warning once. */
 export function warnOnce(log: Logger): Warn {

@@ -1,6 +1,5 @@
 // Checks the names and types of options, and converts durations. The code that uses a value checks its range.
 import { isNumericText, parseDuration, type Duration } from './durations.js';
-import type { Warn } from './logger.js';
 
 const isNumber = (value: unknown) => typeof value === 'number';
 const DURATION = 'or text such as "5m"';
@@ -86,25 +85,24 @@ const ADVICE: Readonly<Record<string, string>> = {
   'use task.schedule': 'repeat',
 };
 
-/** Reports each mistake, and leaves its value as it is. It copies the options only to convert a duration. */
+/** Throws a `TypeError` for an unknown name or a wrong type. It copies the options only to convert a duration. */
 export function checkOptions<Options extends object | undefined>(
   subject: string,
   options: Options,
   table: AnyTable,
-  warn: Warn,
 ): Checked<Options> {
   let checked = options as Record<string, unknown>;
   if (options !== undefined && typeof options !== 'object') {
-    warn(`the options of ${subject} must be an object, not ${typeName(options)}`);
-    return checked as Checked<Options>;
+    throw new TypeError(`the options of ${subject} must be an object, not ${typeName(options)}`);
   }
   for (const name in checked) {
     const value = checked[name];
     if (value === undefined) continue;
     if (!Object.hasOwn(table, name)) {
-      warn(`${subject} has no option ${name}${adviceFor(name, Object.keys(table))}`);
-    } else if (value !== null) {
-      const converted = convert(`the option ${name} of ${subject}`, value, table[name]!, warn);
+      throw new TypeError(`${subject} has no option ${name}${adviceFor(name, Object.keys(table))}`);
+    }
+    if (value !== null) {
+      const converted = convert(`the option ${name} of ${subject}`, value, table[name]!);
       if (converted !== value) checked = { ...checked, [name]: converted };
     }
   }
@@ -112,23 +110,20 @@ export function checkOptions<Options extends object | undefined>(
 }
 
 /** Checks a duration that is an argument of its own. */
-export function toMs(subject: string, duration: Duration, warn: Warn): number {
-  return convert(subject, duration, 'ms', warn) as number;
+export function toMs(subject: string, duration: Duration): number {
+  return convert(subject, duration, 'ms') as number;
 }
 
-function convert(subject: string, value: unknown, kind: Kind, warn: Warn): unknown {
-  if (typeof kind === 'object' && typeof value === 'object') return checkOptions(subject, value!, kind, warn);
+function convert(subject: string, value: unknown, kind: Kind): unknown {
+  if (typeof kind === 'object' && typeof value === 'object') return checkOptions(subject, value!, kind);
   if (typeof value === 'string' && (kind === 'ms' || kind === 'seconds')) {
     const ms = parseDuration(value);
     if (ms !== undefined) return kind === 'ms' ? ms : Math.ceil(ms / 1000);
-    if (isNumericText(value)) {
-      warn(`${subject} is text without a unit, which counts as ${kind === 'ms' ? 'milliseconds' : kind}`);
-      return Number(value);
-    }
+    if (isNumericText(value)) throw new TypeError(`${subject} is text without a unit; pass a number, ${DURATION}`);
   }
   const [expected, isValid] = KINDS[typeof kind === 'object' ? 'object' : kind];
-  if (!isValid(value)) warn(`${subject} must be ${expected}, not ${typeName(value)}`);
-  else if (kind === 'msPair') return (value as Duration[]).map((each) => toMs(subject, each, warn));
+  if (!isValid(value)) throw new TypeError(`${subject} must be ${expected}, not ${typeName(value)}`);
+  if (kind === 'msPair') return (value as Duration[]).map((each) => toMs(subject, each));
   return value;
 }
 

@@ -1,5 +1,4 @@
 // A handler for every message of a queue.
-import type { Warn } from '../base/logger.js';
 import type { Checked } from '../base/options.js';
 import {
   BATCH,
@@ -26,14 +25,12 @@ export function toConsumer(
   queue: string,
   options: Checked<ConsumerOptions> & { batch?: Batch },
   handle: (jobs: never) => unknown,
-  warn: Warn,
 ): Subscription {
   const policy = { ...toPolicy(options), batch: toBatchLimits(options.batch) };
   const declared: Handler = {
     run: (job) => handle((job.batch ? [...job.batch] : job) as never),
     declared: handle,
     policy,
-    warn,
   };
   const { backoffMs = [TASK_QUEUE.retryDelay, TASK_QUEUE.retryDelayMax] as const } = policy;
   const withBackoff = { ...declared, policy: { ...policy, backoffMs } };

@@ -1,7 +1,6 @@
 // The position and the state of a consumer group.
 import { toTime, type Time } from '../base/durations.js';
 import { checkInteger } from '../base/errors.js';
-import type { Warn } from '../base/logger.js';
 import { checkOptions } from '../base/options.js';
 import { toName } from '../protocol/message.js';
 
@@ -54,16 +53,13 @@ export function timeOf(name: string, position: Position): Date | undefined {
 /** Controls one consumer group of a queue. `app.queues(name).group(name)` returns it. */
 export class Group {
   readonly #backend: () => GroupBackend;
-  readonly #warn: Warn;
 
   /** @internal */
   constructor(
     readonly name: string,
     backend: () => GroupBackend,
-    warn: Warn,
   ) {
     this.#backend = backend;
-    this.#warn = warn;
   }
 
   /** Returns the number of messages in each state, and the group's lag. */
@@ -73,7 +69,7 @@ export class Group {
 
   /** Lists up to `limit` (100) of the group's dead letters, newest first. */
   async deadLetters(options: { limit?: number } = {}): Promise<DeadLetter[]> {
-    const { limit = 100 } = checkOptions('deadLetters', options, { limit: 'number' }, this.#warn);
+    const { limit = 100 } = checkOptions('deadLetters', options, { limit: 'number' });
     checkInteger('limit', limit, 1);
     return this.#backend().deadLetters(limit);
   }
@@ -83,7 +79,7 @@ export class Group {
    * if the group no longer exists. With `to`, another group of the queue receives them instead, as after a rename.
    */
   async retryFailed(options: { to?: string } = {}): Promise<number> {
-    const { to } = checkOptions('retryFailed', options, { to: 'string' }, this.#warn);
+    const { to } = checkOptions('retryFailed', options, { to: 'string' });
     return this.#backend().retryFailed(to);
   }
 

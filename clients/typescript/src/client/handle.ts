@@ -2,14 +2,15 @@
 import { randomUUID } from 'node:crypto';
 import { toTime, type Duration, type Time } from '../base/durations.js';
 import { checkInteger, checkRange, JobFailedError, JobNotFoundError, WaitTimeoutError } from '../base/errors.js';
-import { reject } from '../base/logger.js';
 import { checkOptions, type Table } from '../base/options.js';
+import { requireUnchanged } from '../base/round-trip.js';
 import { MAX_TIMER_MS, now, pause } from '../base/time.js';
 import type { Call } from '../jobs/steps/api.js';
 import { isEnvelope } from '../jobs/task-queue.js';
 import type { RequestOptions } from '../protocol/http/transport.js';
 import { checkJobId, checkName, toStart, toStored, type Receipt } from '../protocol/message.js';
 import { toLine, type LogLine, type OutputEntry } from '../protocol/output.js';
+import { readResult } from '../protocol/results.js';
 import {
   toStatus,
   type JobAction,
@@ -108,16 +109,16 @@ export class JobHandle<Result = unknown> {
 
   /** The state is `staged` until the job has reached its queue. With `withArgs`, the status has the job's arguments. */
   async status(options: StatusOptions = {}): Promise<JobStatus<Result>> {
-    const { withArgs } = checkOptions('status', options, STATUS, this.#producer.warn);
+    const { withArgs } = checkOptions('status', options, STATUS);
     return this.#request('read', { ...this.#producer.requestOptions(), withArgs });
   }
 
   /**
    * Waits for the task's return value. In a handler, pass `job.signal` to end the wait when that job is interrupted.
-   * @throws JobFailedError, WaitTimeoutError, or the reason of the signal
+   * @throws JobFailedError, WaitTimeoutError, LostResultError, or the reason of the signal
    */
   async result(options: ResultOptions = {}): Promise<Result> {
-    const { timeoutMs = Infinity, signal } = checkOptions('result', options, RESULT, this.#producer.warn);
+    const { timeoutMs = Infinity, signal } = checkOptions('result', options, RESULT);
     const limited = timeoutMs !== Infinity;
     if (limited) checkRange('timeoutMs', timeoutMs, 0, MAX_TIMER_MS - LAST_RESPONSE_MS);
     return this.#abortable([signal, waitsEnd.getStore()?.signal], (wait) => {
@@ -130,7 +131,7 @@ export class JobHandle<Result = unknown> {
 
   /** Yields the entries of `job.write` as they come, and ends with the job, however it ends. */
   async *output<Value = unknown>(options: OutputOptions = {}): AsyncGenerator<OutputEntry<Value>, void> {
-    const { after = 0, signal } = checkOptions('output', options, OUTPUT, reject);
+    const { after = 0, signal } = checkOptions('output', options, OUTPUT);
     checkInteger('after', after, 0, Number.MAX_SAFE_INTEGER);
     const { output } = this.#producer;
     const position = { queue: this.queue, jobId: this.jobId, after };
@@ -163,13 +164,7 @@ export class JobHandle<Result = unknown> {
 
   /** Runs a scheduled, retrying or dead job now. Throws a `BrokerError` with status 409 if it cannot. */
   async retry(options: RetryOptions = {}): Promise<JobStatus<Result>> {
-    const {
-      forget = [],
-      children = false,
-      restart,
-      force,
-    } = checkOptions('retry', options, RETRY, this.#producer.warn);
-    if (typeof forget === 'string') throw new TypeError('forget must be a list of names');
+    const { forget = [], children = false, restart, force } = checkOptions('retry', options, RETRY);
     for (const name of forget) checkName('the name of a step', name);
     const repairs = forget.length > 0 || children || force;
     if (restart && repairs) throw new TypeError('restart cannot be combined with forget, children or force');
@@ -182,7 +177,7 @@ export class JobHandle<Result = unknown> {
    * Throws a `BrokerError` with status 409 if the job is already due, suspended, running or finished.
    */
   async reschedule(options: RescheduleOptions): Promise<JobStatus<Result>> {
-    const { delayMs, at } = checkOptions('reschedule', options ?? {}, RESCHEDULE, reject);
+    const { delayMs, at } = checkOptions('reschedule', options ?? {}, RESCHEDULE);
     if ((delayMs == null) === (at == null)) throw new TypeError('reschedule needs either delayMs or at');
     checkRange('delayMs', delayMs ?? 0, 0, Number.MAX_SAFE_INTEGER);
     const due = at == null ? { delayMs } : { deliverAt: new Date(toTime('at', at)).toISOString() };
@@ -196,6 +191,7 @@ export class JobHandle<Result = unknown> {
    */
   async signal(name: string, value?: unknown): Promise<boolean> {
     checkName('the name of a signal', name);
+    requireUnchanged(`the signal ${name}`, value);
     return this.#post('signals', name, `{"value":${toStored(value)}}`);
   }
 
@@ -204,9 +200,10 @@ export class JobHandle<Result = unknown> {
    * resend. Throws a `BrokerError` with status 409 if the job has 1,000 signals and messages, or has finished.
    */
   async send(topic: string, value?: unknown, options: SendOptions = {}): Promise<boolean> {
-    const { id = randomUUID(), start } = checkOptions('send', options, SEND, reject);
+    const { id = randomUUID(), start } = checkOptions('send', options, SEND);
     checkName('a topic', topic);
     checkName('the id of a message', id);
+    requireUnchanged(`a message of the topic ${topic}`, value);
     const members = `"id":${JSON.stringify(id)},"value":${toStored(value)}`;
     if (start == null) return this.#post('messages', topic, `{${members}}`);
     if (typeof start.encode !== 'function') throw new TypeError('start must be a task.call(…)');
@@ -264,7 +261,7 @@ export class JobHandle<Result = unknown> {
     for (;;) {
       const waitMs = Math.ceil(Math.max(Math.min(until - now(), MAX_WAIT_MS), 0));
       const { state, held, result, lastError } = await this.#request('read', { waitMs, signal });
-      if (state === 'completed') return result as Result;
+      if (state === 'completed') return readResult(this.jobId, result) as Result;
       if (state === 'dead' || (state === 'cancelled' && !held) || state === 'removed') {
         throw new JobFailedError(
           `${this.toString()} is ${state}${lastError ? `; last error: ${lastError}` : ''}`,

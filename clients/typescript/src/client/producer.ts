@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { toTime, type Duration } from '../base/durations.js';
-import { BufferFullError, hasStatus, QueenError } from '../base/errors.js';
-import type { Logger, Warn } from '../base/logger.js';
+import { EncryptionError, hasStatus, QueenError } from '../base/errors.js';
+import type { Logger } from '../base/logger.js';
 import type { Checked } from '../base/options.js';
 import { now } from '../base/time.js';
 import type { Registry } from '../jobs/registry.js';
@@ -28,6 +28,7 @@ import { Outbox } from './outbox.js';
 import { OutputReader } from './output.js';
 import { QueueChecks } from './queue-checks.js';
 import type { QueueBackend } from './queue-state.js';
+import { SendBuffer } from './send-buffer.js';
 
 /** How long a request waits for a job while others wait for its connection. A guess. */
 const CROWDED_WAIT_MS = 250;
@@ -35,7 +36,7 @@ const CROWDED_WAIT_MS = 250;
 export interface ProducerOptions {
   /** How long a push, or a request about a job, is retried before it fails with an `UnavailableError`. The default is 30 s. */
   pushTimeoutMs?: Duration;
-  /** The size of the unconfirmed messages above which a push fails with a `BufferFullError`. The default is 64 MiB. */
+  /** The size of the unconfirmed messages above which a push waits for room. The default is 64 MiB. */
   maxBufferBytes?: number;
 }
 
@@ -58,13 +59,12 @@ export class Producer {
   readonly #registry: Registry;
   readonly log: Logger;
   readonly #timeoutMs: number;
-  readonly #maxBytes: number;
+  readonly #buffer: SendBuffer;
   readonly #tenant: Tenant;
   readonly #outboxes = new Map<string, Outbox>();
   readonly #checks: QueueChecks;
   readonly #closed = new AbortController();
   readonly #output: OutputReader;
-  #bytes = 0;
   #waits = 0;
 
   constructor(
@@ -72,14 +72,13 @@ export class Producer {
     registry: Registry,
     options: Checked<ProducerOptions>,
     log: Logger,
-    readonly warn: Warn,
   ) {
     this.queues = new Queues(transport, log);
     this.#checks = new QueueChecks(this.queues, registry, log);
     this.#registry = registry;
     this.log = log;
     this.#timeoutMs = options.pushTimeoutMs ?? 30_000;
-    this.#maxBytes = options.maxBufferBytes ?? 64 * 2 ** 20;
+    this.#buffer = new SendBuffer(options.maxBufferBytes ?? 64 * 2 ** 20);
     this.#tenant = new Tenant(transport);
     this.#output = new OutputReader(transport, () => this.requestOptions());
     setMaxListeners(0, this.closed); // every request about a job listens
@@ -112,9 +111,9 @@ export class Producer {
     task?: string,
     track = false,
   ): Promise<Receipt> {
-    const job = toOutgoing(queue, payload, options, this.warn, task);
+    const job = toOutgoing(queue, payload, options, task);
     const pushed = this.#registry.aroundEnqueue.call(job, () => {
-      const message = encode(job, track, this.warn);
+      const message = encode(job, track);
       const { connection } = job.options;
       this.#registry.isInUse ||= !this.interceptor;
       if (connection) return this.#stage(connection, message, job);
@@ -144,10 +143,10 @@ export class Producer {
     task?: string,
     isEncrypted?: () => Promise<boolean>,
   ): Promise<Message> {
-    const job = toOutgoing(queue, payload, options, this.warn, task);
+    const job = toOutgoing(queue, payload, options, task);
     let message: Message | undefined;
     await this.#registry.aroundEnqueue.call(job, () => {
-      const { id, jobId } = (message = encode(job, task !== undefined, this.warn));
+      const { id, jobId } = (message = encode(job, task !== undefined));
       return { id, jobId, duplicate: false };
     });
     if (!message) throw new QueenError(`middleware has not passed ${task ? 'a child' : 'an emitted message'} on`);
@@ -168,9 +167,9 @@ export class Producer {
     return message;
   }
 
-  /** Warns if `target` lacks the encryption of `source`. */
+  /** Throws if `target` lacks the encryption of `source`. */
   async checkTarget(source: string, target: string, relation: string): Promise<void> {
-    if (!this.interceptor) await this.#checks.checkTarget(source, target, relation);
+    if (!this.interceptor) await this.#checks.checkTarget(source, target, relation, this.requestOptions());
   }
 
   /** For a message that does not pass an outbox. Its queue must have been prepared. */
@@ -235,17 +234,9 @@ export class Producer {
     this.transport.close();
   }
 
-  async #send(message: Message): Promise<Receipt> {
-    const size = Buffer.byteLength(message.json);
-    if (this.#bytes > 0 && this.#bytes + size > this.#maxBytes) {
-      throw new BufferFullError(`${this.#bytes} bytes of messages are waiting to be sent`);
-    }
-    this.#bytes += size;
-    try {
-      return await this.#outbox(message.queue).add(message, now() + this.#timeoutMs);
-    } finally {
-      this.#bytes -= size;
-    }
+  #send(message: Message): Promise<Receipt> {
+    const send = () => this.#outbox(message.queue).add(message, now() + this.#timeoutMs);
+    return this.#buffer.add(Buffer.byteLength(message.json), send);
   }
 
   #outbox(queue: string): Outbox {
@@ -260,7 +251,12 @@ export class Producer {
   }
 
   async #stage(connection: SqlConnection, message: Message, job: OutgoingJob): Promise<Receipt> {
-    checkTransactional(connection, message.json, this.warn);
+    checkTransactional(connection, message.json);
+    if (this.#registry.declarationOf(message.queue)?.options?.encryptionEnabled) {
+      throw new EncryptionError(
+        `queue ${message.queue} is encrypted, and the database cannot encrypt a job in a transaction`,
+      );
+    }
     if (this.interceptor) return this.interceptor.store(message, job);
     const run = toFunction(connection);
     const tenant = await this.#tenant.get();
@@ -270,19 +266,13 @@ export class Producer {
   }
 }
 
-function toOutgoing(
-  queue: string,
-  payload: unknown,
-  options: Checked<PushOptions>,
-  warn: Warn,
-  task?: string,
-): OutgoingJob {
+function toOutgoing(queue: string, payload: unknown, options: Checked<PushOptions>, task?: string): OutgoingJob {
   if (options.debounce && (options.id !== undefined || options.delayMs || options.at)) {
     throw new TypeError('a debounced job cannot have an id or another delay');
   }
   if (options.at && options.delayMs !== undefined) throw new TypeError('a job cannot have both a time and a delay');
-  const id = toName('id', options.id ?? randomUUID(), warn);
-  const partition = options.partition == null ? undefined : toName('partition', options.partition, warn);
+  const id = toName('id', options.id ?? randomUUID());
+  const partition = options.partition == null ? undefined : toName('partition', options.partition);
   const at = typeof options.at === 'string' ? new Date(toTime('at', options.at)) : options.at;
   // A spread that is followed by new properties would triple the cost of encoding a job.
   const copy = Object.assign({}, options, { id, partition, at, headers: { ...options.headers } });

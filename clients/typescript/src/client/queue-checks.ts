@@ -1,5 +1,5 @@
 // Prepares a queue for this process's messages, and finds out if it would not protect them.
-import { describe, hasStatus, isUnreachable, QueenError } from '../base/errors.js';
+import { describe, EncryptionError, hasStatus, isUnreachable, QueenError } from '../base/errors.js';
 import { warnOnce, type Logger, type Warn } from '../base/logger.js';
 import { now } from '../base/time.js';
 import type { Registry } from '../jobs/registry.js';
@@ -19,7 +19,6 @@ export class QueueChecks {
   readonly #queues: Queues;
   readonly #registry: Registry;
   readonly #log: Logger;
-  /** Strict mode does not throw these, because the cause is not in the call. */
   readonly #warn: Warn;
   readonly #nextAttempts = new Map<string, number>();
   readonly #created = new Set<string>();
@@ -52,12 +51,6 @@ export class QueueChecks {
       };
       const settings = await this.#queues.declare({ queue, defaults }, request);
       if (isCumulative(settings) && this.#registry.hasTasks(queue)) this.#cumulative.add(queue);
-      if (wantsEncryption && !settings.encryptionEnabled) {
-        this.#warn(
-          `queue ${queue} is not encrypted, so its payloads are readable until a worker or an operator applies ` +
-            'encryptionEnabled; a producer changes no queue',
-        );
-      }
       // With cumulative acks, a key only orders the jobs.
       if (defaults.keyed && !settings.keyed && !isCumulative(settings)) {
         this.#warn(
@@ -67,6 +60,7 @@ export class QueueChecks {
       }
       // A job may be cancelled before the first worker has started.
       if (this.#registry.hasHooks(queue)) await this.#queues.subscribe(queue, request);
+      if (!settings.encryptionEnabled) await this.#checkPlaintext(queue, wantsEncryption, request);
     } catch (error) {
       // A write-only token may push, but may not read or create a queue.
       if (!hasStatus(error, 403)) throw error;
@@ -88,7 +82,7 @@ export class QueueChecks {
   async jobIdError(queue: string): Promise<QueenError | undefined> {
     if (!this.#cumulative.has(queue)) return undefined;
     await this.#attempt(`check that queue ${queue} tracks jobs`, async () => {
-      if (!isCumulative(await this.#read(queue))) this.#cumulative.delete(queue);
+      if (!isCumulative(await this.#read(queue, { deadline: now() }))) this.#cumulative.delete(queue);
     });
     if (!this.#cumulative.has(queue)) return undefined;
     return new QueenError(
@@ -98,22 +92,36 @@ export class QueueChecks {
   }
 
   /**
-   * Warns if `target` lacks the encryption of `source`, which for example "emits to" it.
+   * Throws if `target` lacks the encryption of `source`, which for example "emits to" it.
    * The App's own option settles the matter.
    */
-  async checkTarget(source: string, target: string, relation: string): Promise<void> {
+  async checkTarget(source: string, target: string, relation: string, request: RequestOptions): Promise<void> {
     const pair = JSON.stringify([source, target]);
     if (source === target || this.#targets.has(pair)) return;
-    await this.#attempt(`check that queue ${target} is encrypted like ${source}`, async () => {
+    try {
       const isDeclared = this.#registry.declarationOf(target)?.options?.encryptionEnabled !== undefined;
-      if (!isDeclared && !(await this.#read(target)).encryptionEnabled) {
-        this.#warn(
-          `queue ${source} is encrypted and ${relation} queue ${target}, which is not, so those payloads are ` +
-            'readable; declare encryptionEnabled for that queue, as false if this is intended',
-        );
-      }
-      this.#targets.add(pair);
-    });
+      if (!isDeclared && !(await this.#read(target, request)).encryptionEnabled)
+        throw readable(source, relation, target);
+    } catch (error) {
+      if (!hasStatus(error, 403)) throw error;
+      this.#warn(`cannot check that queue ${target} is encrypted: ${describe(error)}`);
+    }
+    this.#targets.add(pair);
+  }
+
+  /** Throws if a queue without encryption declares it, or if one of its tasks had it. */
+  async #checkPlaintext(queue: string, wantsEncryption: unknown, request: RequestOptions): Promise<void> {
+    if (wantsEncryption === false) return;
+    if (wantsEncryption) {
+      throw new EncryptionError(
+        `queue ${queue} is declared as encrypted but is not, so its payloads would be readable; ` +
+          'start a worker to apply the option',
+      );
+    }
+    for (const { task, from } of this.#registry.moves.filter(({ to }) => to === queue)) {
+      if ((await this.#read(from, request)).encryptionEnabled)
+        throw readable(from, `its task ${task} has moved to`, queue);
+    }
   }
 
   /** For a caller that can proceed without a broker or a token, such as a transaction. */
@@ -127,7 +135,14 @@ export class QueueChecks {
     }
   }
 
-  async #read(queue: string): Promise<QueueSettings> {
-    return (await this.#queues.read(queue, { deadline: now() })) ?? IMPLICIT_QUEUE;
+  async #read(queue: string, request: RequestOptions): Promise<QueueSettings> {
+    return (await this.#queues.read(queue, request)) ?? IMPLICIT_QUEUE;
   }
+}
+
+function readable(source: string, relation: string, target: string): EncryptionError {
+  return new EncryptionError(
+    `queue ${source} is encrypted and ${relation} queue ${target}, which is not, so those payloads would be ` +
+      'readable; declare encryptionEnabled for that queue, as false if this is intended',
+  );
 }

@@ -1,4 +1,5 @@
 // The requests behind the methods of a Queue and a Group.
+import { EncryptionError } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import type { Registry } from '../jobs/registry.js';
 import { isEnvelope } from '../jobs/task-queue.js';
@@ -108,7 +109,9 @@ export class QueueRequests implements QueueBackend {
   async setPaused(paused: boolean): Promise<void> {
     if (paused) {
       // The pause must hold for the first job too.
-      await this.#producer.createQueue(this.#name, this.#producer.requestOptions());
+      await this.#producer.createQueue(this.#name, this.#producer.requestOptions()).catch((error: unknown) => {
+        if (!(error instanceof EncryptionError)) throw error; // this request stores no payload
+      });
       await this.#send(`${this.#path}/pause`, 'paused', {});
     } else {
       await this.#request(`${this.#path}/resume`, 'paused', {});

@@ -46,7 +46,7 @@ export class Queue {
   /** Returns a consumer group. The queue's own counts and lists leave out named groups. */
   group(name: string): Group {
     checkName('the name of a group', name, 1024);
-    return new Group(name, () => this.#backend.group(name), this.#app.producer.warn);
+    return new Group(name, () => this.#backend.group(name));
   }
 
   /** No job starts until `resume`. Running jobs and enqueueing continue. */
@@ -76,16 +76,16 @@ export class Queue {
 
   /** Like `removeWaiting`, for the jobs that `find` selects. */
   async removeMatching(options: RemoveOptions): Promise<Removal> {
-    checkOptions('removeMatching', options, REMOVE, reject);
+    checkOptions('removeMatching', options, REMOVE);
     checkSearch(options);
     if (options.task === undefined && Object.keys(options.args ?? {}).length === 0)
-      reject('a removal needs a task or args');
+      throw new TypeError('a removal needs a task or args');
     return this.#backend.removeMatching(options);
   }
 
   /** Searches all stored jobs, tracked or not, until it has `limit`. */
   async find(options: FindOptions = {}): Promise<FoundJob[]> {
-    const { limit = 100 } = checkOptions('find', options, FIND, reject);
+    const { limit = 100 } = checkOptions('find', options, FIND);
     checkInteger('limit', limit, 1);
     checkSearch(options);
     return this.#backend.find(options, limit);
@@ -101,7 +101,7 @@ export class Queue {
   /** With `withArgs`, it also lists untracked jobs, and each job has its arguments. */
   jobs(filter: JobFilter): Promise<JobWithArgs[]>;
   async jobs(filter: JobFilter = {}): Promise<JobWithArgs[]> {
-    const { limit = 100 } = checkOptions('jobs', filter, JOB_FILTER, this.#app.producer.warn);
+    const { limit = 100 } = checkOptions('jobs', filter, JOB_FILTER);
     checkInteger('limit', limit, 1);
     return this.#backend.jobs(filter, limit);
   }
@@ -116,13 +116,13 @@ export class Queue {
    * Each returns only to the consumer group in which it died.
    */
   async retryFailed(filter: Pick<JobFilter, 'task'> = {}): Promise<number> {
-    const { task } = checkOptions('retryFailed', filter, FAILED_FILTER, this.#app.producer.warn);
+    const { task } = checkOptions('retryFailed', filter, FAILED_FILTER);
     return this.#backend.retryFailed(task);
   }
 
   /** Deletes the dead jobs, tracked or not, and returns their number. */
   async clearFailed(filter: Pick<JobFilter, 'task'> = {}): Promise<number> {
-    const { task } = checkOptions('clearFailed', filter, FAILED_FILTER, reject);
+    const { task } = checkOptions('clearFailed', filter, FAILED_FILTER);
     return this.#backend.clearFailed(task);
   }
 
@@ -131,12 +131,9 @@ export class Queue {
   }
 }
 
-/** A misspelled filter would select every job. */
-function reject(mistake: string): never {
-  throw new TypeError(mistake);
-}
-
 /** JSON would leave such a condition out. */
 function checkSearch({ args = {} }: JobSearch): void {
-  for (const [name, value] of Object.entries(args)) if (value === undefined) reject(`args.${name} is undefined`);
+  for (const [name, value] of Object.entries(args)) {
+    if (value === undefined) throw new TypeError(`args.${name} is undefined`);
+  }
 }

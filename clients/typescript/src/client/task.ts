@@ -1,9 +1,10 @@
 import { randomUUID } from 'node:crypto';
-import { checkArguments, convert, toJson, type Schema } from '../base/arguments.js';
+import { convert, type Schema } from '../base/arguments.js';
 import { toTime, type Duration, type Time } from '../base/durations.js';
 import { ErrorClasses, type ErrorClass } from '../base/error-names.js';
 import { checkRange, StepOverrunError } from '../base/errors.js';
 import { checkOptions, type Checked, type Table } from '../base/options.js';
+import { checkArguments } from '../base/round-trip.js';
 import type { Attempt } from '../jobs/attempt.js';
 import {
   BATCH,
@@ -31,7 +32,7 @@ import { Schedules } from './schedules.js';
 export interface TaskOptions<Args = object> extends HandlerOptions {
   /** The default is `default`. */
   queue?: string;
-  /** Enqueueing returns a `JobHandle`, and the broker stores the handler's return value. */
+  /** Enqueueing returns a `JobHandle`, with the job's state and return value. */
   track?: boolean;
   /** A tracked job that has started becomes a dead letter after any failure, crash or interruption. */
   atMostOnce?: boolean;
@@ -145,9 +146,8 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     const { queue = 'default', key, aliases = [], otherQueues = [], formerQueues = [], retryOn, noRetryOn } = options;
     checkLists({ aliases, otherQueues, formerQueues }, 'string');
     checkLists({ retryOn, noRetryOn }, 'function');
-    if (key !== undefined && typeof key !== 'function') throw new TypeError('key must be a function of the arguments');
     if (options.schema && !options.schema['~standard'])
-      producer.warn(`the option schema of task ${name} must be a Standard Schema`);
+      throw new TypeError(`the option schema of task ${name} must be a Standard Schema`);
     if (options.atMostOnce && !errors && (options.retries || !options.track)) {
       throw new TypeError('a task with atMostOnce must be tracked, and cannot have retries');
     }
@@ -175,7 +175,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
       return payload.args;
     };
     const workflow = classes && { errors: classes, resumePriority: options.resumePriority, toArgs };
-    const handler = handle && { ...toHandler(name, handle, options, workflow), declared: handle, warn: producer.warn };
+    const handler = handle && { ...toHandler(name, handle, options, workflow), declared: handle };
     const declared = { name, aliases, handler, schema: options.schema, hooks: this.#hooks };
     const current = [queue, ...otherQueues];
     registry.addTask(declared, this.#queues, key ? current : []);
@@ -193,7 +193,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
 
   /** Resolves when the broker has stored the job. */
   async enqueue(args: Args, given: EnqueueOptions = {}): Promise<Enqueued> {
-    const own = checkOptions(`enqueue of task ${this.name}`, given, ENQUEUE, this.#producer.warn);
+    const own = checkOptions(`enqueue of task ${this.name}`, given, ENQUEUE);
     const { track, delayMs } = this.#options;
     const options = delayMs && (own.delayMs ?? own.at ?? own.debounce) == null ? { ...own, delayMs } : own;
     const mayWait = track || options.jobId !== undefined || options.delayMs || options.at || options.debounce;
@@ -205,14 +205,15 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
 
   /** Describes a job for `job.children`, `job.invoke` or `JobHandle.send` to start. */
   call(args: Args, given: CallOptions = {}): Call<Enqueued extends JobHandle<infer Stored> ? Stored : Result> {
-    const options = checkOptions(`call of task ${this.name}`, given, ENQUEUE, this.#producer.warn);
-    const { delayMs, at, debounce, connection } = options as PushOptions;
+    const { delayMs, at, debounce, connection } = Object(given) as PushOptions;
     if (delayMs || at || debounce || connection) {
       throw new TypeError('a child cannot have a delay, debounce or a connection');
     }
     const encoder =
       (isInvoked: boolean): Call['encode'] =>
       async (isEncrypted, leastPriority = 0, source) => {
+        // A replay does not get here for a stored child, so it does not check that child again.
+        const options = checkOptions(`call of task ${this.name}`, given, ENQUEUE);
         const { queue, payload, partition, checked } = this.#wrap(args, options, Date.now());
         if (isInvoked) payload.invoked = true;
         if (checked) await checked;
@@ -225,13 +226,13 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     return { encode: encoder(false), invoked: () => ({ encode: encoder(true) }) };
   }
 
-  /** Declares a recurring job. It takes effect when a worker of this application starts. */
+  /** Declares a recurring job. The App needs a name. It takes effect when one of its workers starts. */
   schedule(args: Args, options: ScheduleOptions): void {
     this.#registry.addSchedule(this.#toSchedule(args, options));
   }
 
   #toSchedule(args: Args, given: ScheduleOptions): Schedule {
-    const options = checkOptions(`the schedule of task ${this.name}`, given, SCHEDULE, this.#producer.warn);
+    const options = checkOptions(`the schedule of task ${this.name}`, given, SCHEDULE);
     checkPriority(options.priority);
     if (options.jobId !== undefined) checkJobId(options.jobId);
     const wrapped = this.#wrap(args, { queue: options.queue, partition: options.partition });
@@ -246,7 +247,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
 
   /** Adds a function that a worker runs at least once for each job of this task that ends as dead or cancelled. */
   onFailure(hook: FailureHook<Received>, options: HookOptions = {}): void {
-    const { compensates } = checkOptions('onFailure', options, HOOK, this.#producer.warn);
+    const { compensates } = checkOptions('onFailure', options, HOOK);
     if (compensates && !this.#options.track) {
       throw new TypeError(`task ${this.name} must be tracked to have a hook that compensates`);
     }
@@ -262,8 +263,8 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     if (queue !== this.queue && !otherQueues?.includes(queue)) {
       throw new RangeError(`queue ${queue} is not among the otherQueues of task ${name}`);
     }
-    checkArguments(name, args, schema !== undefined, this.#producer.warn);
-    const json = schema && toJson(args, queue, this.#producer.warn);
+    checkArguments(name, args, schema !== undefined);
+    const json = schema && JSON.stringify(args);
     const output = json && convert(name, schema, JSON.parse(json));
     const checked = output instanceof Promise ? output : undefined;
     checked?.catch(() => undefined); // a schedule awaits it only when a worker starts
@@ -308,7 +309,7 @@ function toHandler(
   handle: (args: never, job: RunningJob) => unknown,
   options: DeclaredOptions,
   workflow?: Workflow,
-): Omit<Handler, 'warn'> {
+): Handler {
   const { schema, track, retryOn, noRetryOn } = options;
   const argsOf = (job: RunningJob) => (job.payload as Envelope).args;
   const converted = schema && argumentsOf(name, schema, workflow !== undefined);

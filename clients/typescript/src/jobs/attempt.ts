@@ -4,11 +4,12 @@
 // Handlers see only the public interfaces of job.ts. The methods for steps check their options here, and then call
 // `Steps`. An attempt reaches the broker only through its link, a function that its creator supplies, so it works alike
 // in a worker, in a child process and in the test mode.
-import { toJson, type Saved } from '../base/arguments.js';
+import type { Saved } from '../base/arguments.js';
 import type { Duration, Time } from '../base/durations.js';
 import { describe, lacksKey, StepError } from '../base/errors.js';
-import { reject, type Logger, type Warn } from '../base/logger.js';
-import { checkOptions, toMs } from '../base/options.js';
+import type { Logger, Warn } from '../base/logger.js';
+import { checkOptions, type AnyTable, type Checked } from '../base/options.js';
+import { requireUnchanged } from '../base/round-trip.js';
 import { idempotencyKey, type MessageIds, type Resets } from '../protocol/identity.js';
 import { RENEW, type StepLink, type StepRequest, type StepResponse } from '../protocol/steps.js';
 import {
@@ -270,13 +271,13 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     if (this.batch || call.hasEnded)
       throw new Error('call emit on a job that the handler has received, before it ends');
     this.requireNoSteps();
-    // With `reject`, a mistake in the options throws instead of logging a warning.
-    const { partition = this.partition, headers } = checkOptions('emit', given, EMIT, reject);
+    const { partition = this.partition, headers } = checkOptions('emit', given, EMIT);
     if ((this.emitted ??= []).length >= MAX_EMITTED)
       throw new RangeError(`a job can emit at most ${MAX_EMITTED} messages`);
+    requireUnchanged(`a message for queue ${queue}`, payload);
     // The headers and the payload are copied now, because the handler may change them afterwards.
     const options = { partition, headers: { ...headers } };
-    this.emitted.push({ queue, payload: toJson(payload ?? null, queue, call.#handler.warn), options });
+    this.emitted.push({ queue, payload: JSON.stringify(payload ?? null), options });
   }
 
   write(value: unknown): void {
@@ -337,20 +338,17 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
 
   step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>> {
     return this.#withSteps(
-      (steps) =>
-        steps.step(name, run, checkOptions('step', options, STEP, this.#handler.warn)) as Promise<Saved<Value>>,
+      (steps) => steps.step(name, run, this.#checked(name, 'step', options, STEP)) as Promise<Saved<Value>>,
     );
   }
 
   children(name: string, calls: Calls, options?: JoinOptions): Promise<Children> {
-    return this.#withSteps((steps) =>
-      steps.children(name, calls, checkOptions('children', options, JOIN, this.#handler.warn)),
-    );
+    return this.#withSteps((steps) => steps.children(name, calls, this.#checked(name, 'children', options, JOIN)));
   }
 
   invoke<Result>(name: string, call: Call<Result>, options?: JoinOptions): Promise<Result> {
     return this.#withSteps(
-      (steps) => steps.invoke(name, call, checkOptions('invoke', options, JOIN, this.#handler.warn)) as Promise<Result>,
+      (steps) => steps.invoke(name, call, this.#checked(name, 'invoke', options, JOIN)) as Promise<Result>,
     );
   }
 
@@ -366,12 +364,14 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     const list = [topics].flat();
     return this.#withSteps(
       (steps) =>
-        steps.receive(name, list, this.#timeoutOf('receive', options)) as Promise<ReceivedMessage<Topic, Value>>,
+        steps.receive(name, list, this.#checked(name, 'receive', options, WAIT)?.timeoutMs) as Promise<
+          ReceivedMessage<Topic, Value>
+        >,
     );
   }
 
   progress(value: unknown, options?: ProgressOptions): Promise<void> {
-    const wait = checkOptions('progress', options, PROGRESS, (this.#call ?? this).#handler.warn)?.wait ?? false;
+    const wait = checkOptions('progress', options, PROGRESS)?.wait ?? false;
     const written = this.#withSteps((steps) => steps.progress(value, wait));
     // A handler need not await its progress, so a failed write is also logged, unless the attempt is ending anyway.
     written.catch((error: unknown) => {
@@ -383,19 +383,24 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
 
   waitFor<Value>(name: string, options?: WaitOptions): Promise<Value> {
     return this.#withSteps(
-      async (steps) => (await steps.waitForAny(name, [name], this.#timeoutOf('waitFor', options))).value as Value,
+      async (steps) =>
+        (await steps.waitForAny(name, [name], this.#checked(name, 'waitFor', options, WAIT)?.timeoutMs)).value as Value,
     );
   }
 
   waitForAny<Value, Name extends string>(name: string, signals: readonly Name[], options?: WaitOptions) {
     return this.#withSteps(
       (steps) =>
-        steps.waitForAny(name, signals, this.#timeoutOf('waitForAny', options)) as Promise<Signal<Name, Value>>,
+        steps.waitForAny(name, signals, this.#checked(name, 'waitForAny', options, WAIT)?.timeoutMs) as Promise<
+          Signal<Name, Value>
+        >,
     );
   }
 
   sleep(name: string, durationMs: Duration): Promise<void> {
-    return this.#withSteps((steps) => steps.sleep(name, toMs('the duration of sleep', durationMs, this.#handler.warn)));
+    return this.#withSteps((steps) =>
+      steps.sleep(name, this.#checked(name, 'sleep', { durationMs }, { durationMs: 'ms' }).durationMs),
+    );
   }
 
   sleepUntil(name: string, time: Time): Promise<void> {
@@ -437,8 +442,14 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     return `${subject} of ${this.task === undefined ? '' : `task ${this.task} in `}queue ${this.queue}`;
   }
 
-  #timeoutOf(method: string, options?: WaitOptions): number | undefined {
-    return checkOptions(method, options, WAIT, this.#handler.warn)?.timeoutMs;
+  /** Checks the options of an operation. A mistake in those of a stored one must not fail its replay. */
+  #checked<Options extends object | undefined>(name: string, method: string, options: Options, table: AnyTable) {
+    try {
+      return checkOptions(method, options, table);
+    } catch (error) {
+      if (this.#steps!.hasStored(name)) return options as Checked<Options>;
+      throw error;
+    }
   }
 
   /**

@@ -4,7 +4,6 @@
 import type { Duration } from '../base/durations.js';
 import { fixNames, type ErrorClasses } from '../base/error-names.js';
 import { checkInteger, checkRange, MAX_DELAY_MS } from '../base/errors.js';
-import type { Warn } from '../base/logger.js';
 import type { Checked, Table } from '../base/options.js';
 import { MAX_TIMER_MS } from '../base/time.js';
 import type { JobSteps, RaceBranches, Winner } from './steps/api.js';
@@ -175,12 +174,11 @@ export interface Handler {
   /** The application's function, which `run` calls. The worker checks whether it is a generator function. */
   readonly declared?: unknown;
   readonly policy: Policy;
-  /** Whether the ack of a tracked job includes the value that `run` has returned. */
+  /** Whether the task is tracked, so that its return value is meant to be stored. */
   readonly storesResult?: boolean;
   readonly workflow?: Workflow;
   /** Whether a job becomes a dead letter instead of starting a second time. */
   readonly atMostOnce?: boolean;
-  readonly warn: Warn;
   /** Whether the task's options allow a retry after this error. */
   readonly retries?: (error: unknown) => boolean;
   /** Whether this error is in `noRetryOn`. */

@@ -3,7 +3,6 @@
 // the hooks. The hooks thus run as a job of their own, with a lease and retries.
 import { convert, type Schema } from '../base/arguments.js';
 import { lacksKey, Postpone, QueenError, WaitsForKey } from '../base/errors.js';
-import type { Warn } from '../base/logger.js';
 import { idempotencyKey, originOf, type MessageIds } from '../protocol/identity.js';
 import { members, type ChildRow, type StepResponse } from '../protocol/steps.js';
 import type { Attempt } from './attempt.js';
@@ -18,7 +17,6 @@ import { isLateRecord } from './steps/race-names.js';
  * tells that job from a later one with the same `jobId`.
  */
 export interface EndedJobReader {
-  readonly warn: Warn;
   steps(queue: string, jobId: string, uid?: string): Promise<StepResponse | undefined>;
   children(queue: string, jobId: string, uid: string, name: string): Promise<ChildRow[]>;
 }
@@ -130,7 +128,7 @@ export class Notices implements Subscription {
       // A hook that is a generator function has not run. Returning its generator makes the worker log a warning.
       return results.find(isGeneratorObject);
     };
-    return { run, policy: POLICY, warn: this.#producer().warn };
+    return { run, policy: POLICY };
   }
 
   /** Reads the outcome of each step that has exactly one child, as `job.invoke` has. `listing` has the job's steps. */

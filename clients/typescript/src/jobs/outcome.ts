@@ -8,14 +8,16 @@ import {
   isRetry,
   lacksKey,
   MAX_DELAY_MS,
-  mistakeOf,
   report,
   typeOf,
   WaitsForKey,
   type Hold,
 } from '../base/errors.js';
+import { RawJson } from '../base/exact-json.js';
+import { requireUnchanged } from '../base/round-trip.js';
 import { toStored } from '../protocol/message.js';
 import { retryDelayOf, type QueueSettings } from '../protocol/queues.js';
+import { lostResult } from '../protocol/results.js';
 import { CONTINUE, type StepResponse, type Suspension } from '../protocol/steps.js';
 import type { Handler, Policy } from './job.js';
 import { toSaved } from './steps/saved-error.js';
@@ -41,6 +43,8 @@ export interface Outcome {
   readonly hold?: Hold;
   /** The handler's result as JSON. For a failed child of `job.invoke`, it is the saved error that the parent gets. */
   readonly result?: string;
+  /** Whether the job completes even if its result cannot be stored. */
+  readonly mayLoseResult?: boolean;
   /** The request that suspends a postponed job or starts its next run. The worker sends it instead of an ack. */
   readonly wait?: Suspension;
   /** Set if a completed job may have unread messages of `handle.send`. The worker then checks, and warns of them. */
@@ -74,13 +78,21 @@ export const RELEASED: Outcome = { status: 'postponed' };
 export const UNDECRYPTABLE: Outcome = { status: 'postponed', delayMs: 30_000, errorType: 'Undecryptable' };
 
 /** Returns the outcome of a job that has completed with a result to store. */
-export function completedWith(value: unknown): Outcome {
+export function completedWith(value: unknown, mayLoseResult: boolean): Outcome {
   if (value == null) return COMPLETED;
+  let result: string;
   try {
-    return { status: 'completed', result: toStored(value) };
+    result = toStored(value);
   } catch (error) {
-    return withoutResult(COMPLETED, error);
+    return withoutResult({ status: 'completed', mayLoseResult }, error);
   }
+  try {
+    if (!(value instanceof RawJson)) requireUnchanged('the result', value, 'content');
+  } catch (error) {
+    // Only a `TypeError` reports a change. Any other error means that the broker would reject the value.
+    return withoutResult({ status: 'completed', mayLoseResult: mayLoseResult || error instanceof TypeError }, error);
+  }
+  return { status: 'completed', result, mayLoseResult };
 }
 
 /**
@@ -98,10 +110,11 @@ export function withSavedError(outcome: Outcome, error: unknown): Outcome {
 }
 
 /**
- * Returns the outcome of a job whose result cannot be stored. A completed job becomes a dead letter instead of failing,
- * because it has done its work and a retry would repeat that.
+ * Returns the outcome of a job whose result cannot be stored. Unless it may lose that, a completed job becomes a dead
+ * letter instead of failing, because it has done its work and a retry would repeat that.
  */
 export function withoutResult(outcome: Outcome, error: unknown): Outcome {
+  if (outcome.mayLoseResult) return { ...outcome, result: lostResult(error), mayLoseResult: false };
   if (outcome.status !== 'completed') return { ...outcome, result: undefined };
   return { status: 'dlq', error: `the result cannot be stored: ${describe(error)}`, errorType: 'InvalidResult' };
 }
@@ -174,25 +187,9 @@ export function stillRunning(policy: Policy, failures: number, overrun?: string)
   return { status: 'dlq', error, errorType: 'Timeout' };
 }
 
-/**
- * Warns if an error such as `Postpone` was created with a mistaken delay, and returns that error. The error only
- * carries a note of the mistake, because its constructor has no logger. In strict mode the warning throws, and its
- * exception is returned instead.
- */
-function checkDelay(error: unknown, warn: Handler['warn']): unknown {
-  const mistake = mistakeOf(error);
-  try {
-    if (mistake) warn(mistake);
-    return error;
-  } catch (rejection) {
-    return rejection;
-  }
-}
-
 /** Returns the outcome of a handler that has thrown. `failures` is the number of the job's earlier failures. */
-export function outcomeOf(thrown: unknown, { policy, retries, warn }: Handler, failures: number): Outcome {
+export function outcomeOf(error: unknown, { policy, retries }: Handler, failures: number): Outcome {
   try {
-    const error = checkDelay(thrown, warn);
     if (error instanceof WaitsForKey) return UNDECRYPTABLE;
     // `Promise.any` wraps the errors of its branches. If each is a `Postpone`, the longest delay applies.
     const errors: unknown[] = error instanceof AggregateError && error.errors.length > 0 ? error.errors : [error];

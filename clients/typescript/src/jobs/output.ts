@@ -7,6 +7,7 @@
 import { describe, StepError } from '../base/errors.js';
 import { now } from '../base/time.js';
 import { REPLAY_PREFIX } from '../protocol/identity.js';
+import { requireUnchanged } from '../base/round-trip.js';
 import { toStored } from '../protocol/message.js';
 import type { LogLine } from '../protocol/output.js';
 import type { StepLink, StepResponse } from '../protocol/steps.js';
@@ -175,6 +176,7 @@ function toLineText(text: string): string {
 /** Returns a value of `job.write` as JSON, or throws a `StepError` if the broker would reject it. */
 function toValue(value: unknown): string {
   try {
+    requireUnchanged('that value', value);
     const json = toStored(value);
     if (LONE_SURROGATE.test(json)) throw new TypeError('it has half of a character');
     return json;

@@ -49,7 +49,7 @@ export class Registry {
   readonly schedules: Schedule[] = [];
   /**
    * The moves that tasks declare with `formerQueues`: a task, a queue that it has left, and one that takes its new
-   * jobs. A worker uses them to check for a move from an encrypted queue to one that is not.
+   * jobs. The producer uses them to reject a move from an encrypted queue to one that is not.
    */
   readonly moves: { task: string; from: string; to: string }[] = [];
   readonly aroundEnqueue = new Chain<OutgoingJob, Receipt>(() => tracedEnqueue(this.warn));
@@ -79,11 +79,8 @@ export class Registry {
   readonly #taskQueues = new Map<string, TaskQueue>();
   readonly #options = new Map<string, QueueOptions>();
 
-  /**
-   * The App's strict mode turns warnings into errors. This `warn` only logs even then, because a correct program can
-   * get its warnings. For mistakes that strict mode rejects, the registry uses the producer's `warn`.
-   */
   constructor(
+    readonly name: string | undefined,
     producer: () => EndedJobReader,
     readonly warn: Warn,
   ) {
@@ -115,7 +112,8 @@ export class Registry {
   addTask(task: DeclaredTask, queues: readonly string[], keyed: readonly string[]): void {
     for (const queue of queues) {
       const tasks = this.#taskQueues.get(queue) ?? new TaskQueue(queue);
-      if (task.handler && !tasks.hasHandlers) this.#warnIfWorking(`task ${task.name}`, queue);
+      if (task.handler && !tasks.hasHandlers)
+        this.#checkNotWorking(`task ${task.name} of the new queue ${queue}`, queue);
       tasks.add(task);
       tasks.keyed ||= keyed.includes(queue);
       this.#taskQueues.set(queue, tasks);
@@ -126,12 +124,12 @@ export class Registry {
   addFallback(queue: string, handler: Handler): void {
     const tasks = this.#taskQueues.get(queue) ?? new TaskQueue(queue);
     if (tasks.fallback) throw new Error(`queue ${queue} already has a fallback`);
-    if (!tasks.hasHandlers) this.#warnIfWorking('a fallback', queue);
+    if (!tasks.hasHandlers) this.#checkNotWorking('a fallback', queue);
     this.#taskQueues.set(queue, Object.assign(tasks, { fallback: handler }));
   }
 
   addConsumer(consumer: Subscription): void {
-    this.#warnIfWorking('a consumer', consumer.queue);
+    this.#checkNotWorking('a consumer', consumer.queue);
     this.#consumers.push(consumer);
   }
 
@@ -157,6 +155,11 @@ export class Registry {
 
   addSchedule(schedule: Schedule): void {
     this.#checkNotWorking(`schedule ${schedule.name}`);
+    if (!this.name) {
+      throw new TypeError(
+        `schedule ${schedule.name} needs an App with a name, which lets workers remove the schedule when it leaves the code`,
+      );
+    }
     this.#warnIfInUse(`schedule ${schedule.name}`);
     if (this.schedules.some(({ queue, name }) => queue === schedule.queue && name === schedule.name)) {
       throw new Error(`queue ${schedule.queue} already has a schedule named ${schedule.name}`);
@@ -165,9 +168,7 @@ export class Registry {
   }
 
   addStartHook(hook: Hook): void {
-    if (this.#isWorking()) {
-      this.warn('a start hook is declared after the worker has started, so that worker does not run it');
-    }
+    this.#checkNotWorking('a start hook');
     this.onStart.push(hook);
   }
 
@@ -255,13 +256,6 @@ export class Registry {
     this.warn(
       `${what} is declared after the App has begun to handle jobs; ` +
         'only a worker applies it, so it must be in the code that workers run before they start',
-    );
-  }
-
-  #warnIfWorking(what: string, queue: string): void {
-    if (!this.#isWorking(queue)) return;
-    this.#producer().warn(
-      `${what} of queue ${queue} is declared after the worker has started, so that worker does not run it`,
     );
   }
 }

@@ -6,7 +6,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { convert, type Schema } from '../base/arguments.js';
-import { ArgumentError, isPermanent } from '../base/errors.js';
+import { ArgumentError } from '../base/errors.js';
 import type { Attempt } from './attempt.js';
 import type { Envelope } from './task-queue.js';
 
@@ -25,12 +25,10 @@ export function argumentsOf(task: string, schema: Schema, isWorkflow: boolean) {
     try {
       return (await convert(task, schema, given)) as Record<string, unknown>;
     } catch (error) {
-      // The advice is for a value that the schema rejects, which is a permanent error. A missing or unknown argument is
-      // retried instead, because another worker may have other code.
-      if (!(error instanceof ArgumentError && isPermanent(error))) throw error;
+      if (!(error instanceof ArgumentError)) throw error;
       throw new ArgumentError(
         `${error.message}; the schema checks the arguments again whenever the job wakes, so move any rule that ` +
-          'depends on the time or on other data into a step, and retry the job',
+          'depends on the time or on other data into a step',
       );
     }
   };

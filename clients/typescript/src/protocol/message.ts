@@ -1,9 +1,8 @@
-import { toJson } from '../base/arguments.js';
 import { toTime, type Duration, type Time } from '../base/durations.js';
 import { checkInteger, checkRange } from '../base/errors.js';
 import { RawJson } from '../base/exact-json.js';
-import type { Warn } from '../base/logger.js';
 import type { Checked, Table } from '../base/options.js';
+import { requireUnchanged } from '../base/round-trip.js';
 import type { SqlConnection } from './sql.js';
 
 const MAX_STORED_BYTES = 64 * 1024; // the broker's limit
@@ -95,13 +94,10 @@ export function checkName(subject: string, name: string, maxBytes = 255): void {
   }
 }
 
-/** Converts an id or a partition. With `warn`, it also takes an object whose JSON is a string, such as an ObjectId. */
-export function toName(subject: string, value: string | number, warn?: Warn): string {
+/** Converts an id or a partition. */
+export function toName(subject: string, value: string | number): string {
   if (typeof value === 'string' || Number.isSafeInteger(value)) return `${value}`;
-  const json = (Object(value) as { toJSON?: () => unknown }).toJSON?.();
-  if (!warn || typeof json !== 'string') throw new TypeError(`${subject} must be a string or an integer`);
-  warn(`${subject} should be a string or an integer; the result of its toJSON is used`);
-  return json;
+  throw new TypeError(`${subject} must be a string or an integer`);
 }
 
 export function checkJobId(jobId: string): void {
@@ -133,7 +129,7 @@ function debounceFields({ key, delayMs, maxWaitMs }: Checked<Debounce>, task?: s
 }
 
 /** Serializes a message at once, so that a bad payload fails its own call and later changes to it have no effect. */
-export function encode({ queue, task, payload, options }: OutgoingJob, track: boolean, warn: Warn): Message {
+export function encode({ queue, task, payload, options }: OutgoingJob, track: boolean): Message {
   const debounce = options.debounce && debounceFields(options.debounce, task);
   // The calls that replace each other share a job id, so each handle follows the job that runs.
   const {
@@ -147,6 +143,7 @@ export function encode({ queue, task, payload, options }: OutgoingJob, track: bo
   } = options;
   checkRange('delayMs', delayMs, 0, Number.MAX_SAFE_INTEGER);
   checkPriority(priority);
+  requireUnchanged('the headers', headers, 'content');
   if (jobId !== undefined) checkJobId(jobId);
   // A delay would grow by the time that the message takes to reach the broker.
   const deliverAt =
@@ -165,7 +162,7 @@ export function encode({ queue, task, payload, options }: OutgoingJob, track: bo
     taskName: isName(task) ? task : undefined, // an invalid one would abort the caller's transaction
     ...debounce,
   };
-  return { queue, id, jobId, json: toJson(item, queue, warn), hasChosenJobId: options.jobId !== undefined };
+  return { queue, id, jobId, json: JSON.stringify(item), hasChosenJobId: options.jobId !== undefined };
 }
 
 const DEBOUNCE: Table<Debounce> = { key: 'other', delayMs: 'ms', maxWaitMs: 'ms' };

@@ -1,5 +1,4 @@
 // Enqueues through the application's database driver. Drivers are recognized by their methods, so none is a dependency.
-import type { Warn } from '../base/logger.js';
 
 /** Runs a statement with the placeholders `$1` and `$2` in an open transaction. */
 export type SqlFunction = (sql: string, params: string[]) => PromiseLike<unknown>;
@@ -24,8 +23,6 @@ interface Adapter {
   readonly method: Method;
   /** Whether a statement could run on any connection, and so outside the caller's transaction. */
   isPool(driver: Driver): boolean;
-  /** The same, for the pools that released programs may pass. They cause only a warning. */
-  isToleratedPool?(driver: Driver): boolean;
   run(driver: Driver, sql: string, params: string[]): PromiseLike<unknown>;
 }
 
@@ -57,9 +54,8 @@ const DRIZZLE: Adapter = {
 };
 const NODE_POSTGRES: Adapter = {
   method: 'query',
-  isPool: (pg) => 'idleCount' in pg,
-  // pg-promise's database, and TypeORM's DataSource and its default manager.
-  isToleratedPool: (pg) => '$pool' in pg || ('getRepository' in pg && !pg.queryRunner),
+  // Also pg-promise's database, and TypeORM's DataSource and its default manager.
+  isPool: (pg) => 'idleCount' in pg || '$pool' in pg || ('getRepository' in pg && !pg.queryRunner),
   run: (pg, sql, params) => pg.query(sql, params),
 };
 
@@ -75,11 +71,10 @@ function isPool(driver: Driver): boolean {
 }
 
 /** @throws TypeError if the message with this JSON cannot be part of the connection's transaction */
-export function checkTransactional(connection: SqlConnection, json: string, warn: Warn): void {
+export function checkTransactional(connection: SqlConnection, json: string): void {
   const driver = connection as Driver;
   const problem = 'connection is a pool, so the job would not roll back with your data: pass the transaction';
   if (isPool(driver)) throw new TypeError(problem);
-  if (adapterOf(driver)?.isToleratedPool?.(driver)) warn(problem);
   // PostgreSQL's error for these would abort the caller's transaction.
   if (/(?<!\\)(\\\\)*\\u(0000|d[89a-f])/.test(json)) {
     throw new TypeError('a job in a transaction cannot contain a NUL character or a lone surrogate');

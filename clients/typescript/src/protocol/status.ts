@@ -10,6 +10,7 @@ export interface ChildOutcome {
   readonly queue: string | null;
   readonly jobId: string;
   readonly state: 'completed' | 'dead' | 'cancelled' | 'removed';
+  /** Reading it throws a `LostResultError` if the child's value could not be stored. */
   readonly result?: unknown;
   readonly error?: string;
 }

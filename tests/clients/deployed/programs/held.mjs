@@ -8,7 +8,7 @@ async function reach(place) {
   while (existsSync(`hold-${place}`)) await sleep(20);
 }
 
-export const app = new App({ strict: true, logger: console });
+export const app = new App({ logger: console });
 
 app.task('welcome', { queue: process.env.QUEUE }, async ({ to }) => {
   await reach('job');

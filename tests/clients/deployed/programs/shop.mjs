@@ -4,7 +4,7 @@ import { App, PermanentError } from 'queen-broker';
 
 class CardDeclined extends Error {}
 
-const app = new App({ strict: true });
+const app = new App();
 const queue = process.env.QUEUE;
 const welcome = app.task('welcome', { queue }, ({ to }) => console.log('sent to', to));
 

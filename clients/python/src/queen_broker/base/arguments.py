@@ -16,15 +16,16 @@ from pathlib import PurePath
 from typing import Any
 from uuid import UUID
 
-from ..errors import ArgumentError, ValidationError
+from ..errors import ArgumentError, BrokerError, ValidationError
 from .iso import parse_date, parse_time, parse_time_of_day
+from .signatures import SUPPLIED, signature_of
 
 Decoder = Callable[[Any, str], Any]
 """Takes a JSON value, and the name of its field for an error."""
 
 MAX_STORED = 64 * 1024  # bytes; the broker's limit
+MAX_DEPTH = 512  # the broker's limit
 _MASK = '"**********"'
-_MISMATCHES = ("missing", "extra_forbidden", "value_error.missing", "value_error.extra")  # Pydantic
 _JSON_TYPES = (str, int, float, bool, type(None), list, dict)
 COLLECTIONS: dict[type, type] = {
     list: list, set: set, frozenset: frozenset, tuple: tuple, abc.Set: set, abc.Sequence: list,
@@ -41,16 +42,21 @@ _PARSERS: dict[type, Callable[[Any], object]] = {
 _encode = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
 
 
-class _Mismatch(ValidationError):
-    """A field is missing or unknown, so the value may be valid for another version of its class."""
-
-
 def to_json(value: object) -> str:
     try:
-        return _encode(value)
-    except TypeError:
-        pass
-    return _encode(to_plain(value))
+        try:
+            return _encode(value)
+        except TypeError:
+            pass
+        return _encode(to_plain(value))
+    except RecursionError:
+        raise too_deep("the value") from None
+
+
+def too_deep(subject: str) -> BrokerError:
+    """The error with which a broker would reject the value."""
+    return BrokerError(f"{subject} is nested too deeply, or is circular; {MAX_DEPTH} levels are "
+                       "allowed (status 400)", 400, "bad_request")
 
 
 def to_stored(value: object, limit: int = MAX_STORED) -> str:
@@ -81,7 +87,7 @@ def to_plain(value: Any) -> Any:
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return {each.name: to_plain(getattr(value, each.name))
                 for each in dataclasses.fields(value) if each.init}
-    if _is_model(type(value)):
+    if is_model(type(value)):
         dump = getattr(value, "model_dump_json", None)
         text = dump(by_alias=True, round_trip=True) if dump else value.json(by_alias=True)
         plain, name = _with_input_names(value, json.loads(text)), type(value).__name__
@@ -130,17 +136,19 @@ class Signature:
     """A task's parameters. Annotations are resolved at first use, when their names exist."""
 
     def __init__(self, function: Callable[..., object]) -> None:
-        self.inspected = _inspect(function)
+        self.inspected = signature_of(function)
         function = getattr(function, "func", function)  # of a partial
         self._is_wrapped = hasattr(function, "__wrapped__")
         self._names = getattr(inspect.unwrap(function), "__globals__", {})
 
     def arguments(self, values: dict[str, Any]) -> dict[str, Any]:
-        """Raises ArgumentError or ValidationError."""
+        """Raises ArgumentError."""
         try:
             return self._fields.decode(values, "")
-        except _Mismatch as error:
-            raise ArgumentError(str(error)) from None
+        except ValidationError as cause:
+            error = ArgumentError(str(cause))
+            error._raised = cause._raised
+        raise error
 
     def result(self, value: object) -> Any:
         decode = _decoder(_resolve(self.inspected.return_annotation, self._names))
@@ -155,9 +163,14 @@ class Signature:
         return _resolve(self.inspected.parameters[parameter].annotation, self._names)
 
     @cached_property
+    def defaults(self) -> dict[str, Any]:
+        return {name: each.default for name, each in self.inspected.parameters.items()
+                if each.default is not each.empty and each.default is not SUPPLIED}
+
+    @cached_property
     def _fields(self) -> "_Fields":
         # A decorator may supply or take arguments. Python's own error then names the wrong one.
-        return _Fields(self.inspected, self._names, strict=not self._is_wrapped)
+        return _Fields(self.inspected, self._names, exact=not self._is_wrapped)
 
 
 def as_annotated(function: Callable[[], Any], hint: object, value: object) -> Any:
@@ -185,7 +198,7 @@ def field_hints(kind: Any) -> dict[str, Any]:
         return {}
     names = _names_of(kind)
     hints = kind.__annotations__ if issubclass(kind, dict) else {
-        name: each.annotation for name, each in _inspect(kind).parameters.items()}
+        name: each.annotation for name, each in signature_of(kind).parameters.items()}
     return {name: _resolve(hint, names) for name, hint in hints.items()}
 
 
@@ -199,13 +212,6 @@ def _names_of(kind: type) -> dict[str, Any]:
     for base in reversed(kind.__mro__):  # a field may be inherited from another module
         names |= {**vars(sys.modules.get(base.__module__, types)), base.__name__: base}
     return names
-
-
-def _inspect(function: Callable[..., object]) -> inspect.Signature:
-    if sys.version_info >= (3, 14):  # it would evaluate names that only a type checker imports
-        from annotationlib import Format
-        return inspect.signature(function, annotation_format=Format.FORWARDREF)
-    return inspect.signature(function)
 
 
 def _resolve(annotation: object, names: dict[str, Any]) -> Any:
@@ -222,7 +228,7 @@ def _parameter_decoder(parameter: inspect.Parameter, names: dict[str, Any]) -> D
     return _decoder(typing.Optional[hint] if parameter.default is None else hint)
 
 
-def _is_model(hint: type) -> bool:
+def is_model(hint: type) -> bool:
     pydantic = sys.modules.get("pydantic")
     return pydantic is not None and issubclass(hint, pydantic.BaseModel)
 
@@ -250,7 +256,7 @@ def _decoder(hint: Any, aliases: tuple[object, ...] = ()) -> Decoder | None:
     if hasattr(kind, "_from_stored"):  # a JobHandle
         restore = kind._from_stored
         return _checked(kind, lambda value, _: restore(value, parts[0] if parts else None))
-    if _is_model(kind):
+    if is_model(kind):
         return _checked(kind, partial(_model, kind))
     if _is_record(kind):
         return _checked(kind, _Record(kind))
@@ -330,15 +336,14 @@ def _model(model: Any, value: object, field: str) -> Any:
         return (getattr(model, "model_validate_json", None) or model.parse_raw)(to_json(value))
     except sys.modules["pydantic"].ValidationError as error:
         # Pydantic's messages can contain the value.
-        problems = [(_Mismatch if each["type"] in _MISMATCHES else ValidationError)(
+        problems = [ValidationError(
             f"{'.'.join(map(str, (field, *each['loc'])))} is not valid ({each['type']})")
             for each in error.errors()]
     raise _combined(problems)
 
 
 def _combined(errors: list[ValidationError]) -> ValidationError:
-    is_mismatch = any(isinstance(each, _Mismatch) for each in errors)
-    combined = (_Mismatch if is_mismatch else ValidationError)("; ".join(map(str, errors)))
+    combined = ValidationError("; ".join(map(str, errors)))
     combined._raised = tuple(name for each in errors for name in each._raised)
     return combined
 
@@ -346,25 +351,25 @@ def _combined(errors: list[ValidationError]) -> ValidationError:
 class _Fields:
     """The parameters of a function or of a constructor."""
 
-    def __init__(self, signature: inspect.Signature, names: dict[str, Any], strict: bool) -> None:
+    def __init__(self, signature: inspect.Signature, names: dict[str, Any], exact: bool) -> None:
         self.named: dict[str, Decoder | None] = {}
         self._others: Decoder | None = None
         self._required: set[str] = set()
-        self._is_closed = strict
+        self._is_closed = exact
         for name, parameter in signature.parameters.items():
             decode = _parameter_decoder(parameter, names)
             if parameter.kind is parameter.VAR_KEYWORD:
                 self._others, self._is_closed = decode, False
             elif parameter.kind is not parameter.VAR_POSITIONAL:
                 self.named[name] = decode
-                if strict and parameter.default is parameter.empty:
+                if exact and parameter.default is parameter.empty:
                     self._required.add(name)
 
     def decode(self, values: dict[str, Any], prefix: str) -> dict[str, Any]:
         given = values.keys()
         if not given >= self._required or (self._is_closed and not given <= self.named.keys()):
             unknown = sorted(given - self.named.keys()) if self._is_closed else []
-            raise _Mismatch("; ".join([
+            raise ValidationError("; ".join([
                 *(f"{prefix}{name} is missing" for name in sorted(self._required - given)),
                 *(f"{prefix}{name} is unknown" for name in unknown)]))
         if not self._others and not any(self.named.values()):
@@ -398,7 +403,7 @@ class _Record:
     def _fields(self) -> _Fields:
         kind = self._kind
         if not issubclass(kind, dict):
-            return _Fields(_inspect(kind), _names_of(kind), strict=True)
-        fields = _Fields(inspect.Signature(), {}, strict=False)  # a key need not be a valid name
+            return _Fields(signature_of(kind), _names_of(kind), exact=True)
+        fields = _Fields(inspect.Signature(), {}, exact=False)  # a key need not be a valid name
         fields.named = {name: _decoder(hint) for name, hint in field_hints(kind).items()}
         return fields

@@ -1,4 +1,4 @@
-"""Checks the names and types of options, and reports mistakes.
+"""Checks the names and types of options.
 
 A method's signature is its list of options. The code that uses a value checks its range.
 """
@@ -9,7 +9,6 @@ import re
 import types
 import typing
 from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import contextmanager
 from datetime import timedelta
 from difflib import get_close_matches
 from functools import wraps
@@ -86,21 +85,14 @@ QUEUE_OPTIONS: dict[str, Any] = {
 """The broker's, apart from those that `App.queue` has as parameters."""
 
 
-class Mistakes:
-    """Reports an App's calls that can proceed, but probably not as they were meant."""
+class Warnings:
+    """Logs what an App cannot reject, because a correct program may do the same."""
 
-    def __init__(self, strict: bool = False) -> None:
-        self.strict = strict
+    def __init__(self) -> None:
         self._logged: set[str] = set()
 
-    def report(self, problem: str) -> None:
-        """Logs each problem once or, in strict mode, raises TypeError."""
-        if self.strict:
-            raise TypeError(problem)
-        self.warn(problem)
-
     def warn(self, problem: str) -> None:
-        """Logs each problem once, also in strict mode."""
+        """Logs each problem once."""
         if problem not in self._logged:
             if len(self._logged) >= _MAX_WARNINGS:
                 self._logged.clear()
@@ -119,18 +111,16 @@ class Options:
             name: tuple(wider for each in classes for wider in _WIDER.get(each, [each]))
             for name, classes in self._classes.items()}
 
-    def wrong_types(self, given: Mapping[str, object]) -> list[str]:
-        """Describes them. An unknown name raises TypeError, as it does in any Python call."""
-        problems = []
+    def check(self, given: Mapping[str, object]) -> None:
+        """Raises TypeError for an unknown name or a wrong type."""
         for name, value in given.items():
             if (accepted := self._accepted.get(name)) is None:
                 if not self._is_open:
                     raise TypeError(unknown(self._subject, name, self._classes))
             elif type(value) not in accepted and not _matches(value, accepted):
                 names = " or ".join(each.__name__ for each in self._classes[name])
-                problems.append(f"the option {name} of {self._subject} must be {names}, "
+                raise TypeError(f"the option {name} of {self._subject} must be {names}, "
                                 f"not {type(value).__name__}".replace("NoneType", "None"))
-        return problems
 
 
 def unknown(subject: str, name: str, known: Collection[str]) -> str:
@@ -144,7 +134,7 @@ def unknown(subject: str, name: str, known: Collection[str]) -> str:
 
 
 def checked(cls: Class) -> Class:
-    """Checks the keyword arguments of a class's public methods, and reports to its `_mistakes`."""
+    """Checks the keyword arguments of a class's public methods."""
     for name, method in list(vars(cls).items()):
         if inspect.isfunction(method) and not name.startswith("_"):
             setattr(cls, name, _checked(f"{cls.__name__}.{name}", method))
@@ -152,22 +142,21 @@ def checked(cls: Class) -> Class:
 
 
 def checked_constructor(cls: Class) -> Class:
-    """Like `checked`. Only the constructor's own option `strict` makes a wrong type an error."""
+    """Like `checked`, for the constructor."""
     setattr(cls, "__init__", _checked(cls.__name__, getattr(cls, "__init__")))
     return cls
 
 
-def to_queue_options(queue: str, given: Mapping[str, Any], mistakes: Mistakes) -> dict[str, Any]:
-    """Converts to the broker's names and units. An unknown name stays, for a newer broker."""
+def to_queue_options(queue: str, given: Mapping[str, Any]) -> dict[str, Any]:
+    """Converts to the broker's names and units."""
     subject, converted = f"queue {queue}", {}
     options = Options(subject, QUEUE_OPTIONS)
     for key, value in given.items():
         if (name := _snake_case(key)) not in QUEUE_OPTIONS:
             known = [*QUEUE_OPTIONS, "concurrency", "limit", "limit_per_key", "weights"]
-            mistakes.report(unknown(subject, key, known))
-        elif value is not None:
-            for problem in options.wrong_types({name: value}):
-                mistakes.report(problem)
+            raise TypeError(unknown(subject, key, known))
+        if value is not None:
+            options.check({name: value})
         is_text = isinstance(value, str) and QUEUE_OPTIONS.get(name) is Duration
         if name in _IN_MILLISECONDS or is_text or isinstance(value, timedelta):
             value = round(seconds(key, value) * (1000 if name in _IN_MILLISECONDS else 1))
@@ -186,27 +175,14 @@ def _checked(subject: str, method: Callable[..., Any]) -> Callable[..., Any]:
     options = Options(subject, hints, parameters[-1].kind is inspect.Parameter.VAR_KEYWORD)
 
     def call(self: object, /, *args: Any, **given: Any) -> Any:
-        if given and (problems := options.wrong_types(given)):
-            with _despite(problems, self, given):
-                return method(self, *args, **given)
+        if given:
+            options.check(given)
         return method(self, *args, **given)
 
     async def call_async(self: object, /, *args: Any, **given: Any) -> Any:
         return await call(self, *args, **given)
 
     return wraps(method)(call_async if inspect.iscoroutinefunction(method) else call)
-
-
-@contextmanager
-def _despite(problems: list[str], owner: object, given: Mapping[str, Any]) -> Iterator[None]:
-    """A value of another type may work. If it does not, the error names its option."""
-    mistakes = getattr(owner, "_mistakes", None) or Mistakes(bool(given.get("strict")))
-    for problem in problems:
-        mistakes.report(problem)
-    try:
-        yield
-    except (TypeError, AttributeError) as error:
-        raise TypeError(f"{problems[0]} ({error})") from error
 
 
 def _matches(value: object, accepted: tuple[type, ...]) -> bool:

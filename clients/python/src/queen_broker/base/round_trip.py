@@ -1,19 +1,31 @@
-"""Finds the arguments that a worker will not receive as they were sent.
+"""Rejects the values that their reader would not receive as they were sent.
 
-It follows the annotations and builds no object, because a constructor may have side effects.
+It follows the annotations and builds no object, because a constructor may have side effects. A
+value that JSON cannot hold at all passes, and the encoder rejects it.
 """
 import dataclasses
 import types
 import typing
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from datetime import datetime
 from functools import cached_property
 from typing import Any
 
-from .arguments import COLLECTIONS, Signature, converts, field_hints, to_plain
+from .arguments import (
+    COLLECTIONS, MAX_DEPTH, Signature, converts, field_hints, is_model, to_plain, too_deep)
 
-_SCALARS = (str, int, float, type(None))
+_SCALARS = frozenset((str, int, float, bool, type(None)))
+
+
+class _Change(Exception):
+    """Its arguments describe a change, without any value, and perhaps its remedy."""
+
+
+def require_unchanged(subject: str, value: object) -> None:
+    """Raises TypeError unless the value is plain JSON, for a reader that has no annotation."""
+    if type(value) not in _SCALARS:
+        _require(_ANY, value, subject, "convert it")
 
 
 class RoundTrip:
@@ -22,37 +34,58 @@ class RoundTrip:
         self._signature = signature
         self._shapes: dict[str, _Shape] = {}
 
-    def problem(self, arguments: Mapping[str, object]) -> str | None:
-        """Describes the first change, without any value."""
+    def check(self, arguments: Mapping[str, object]) -> None:
+        """Raises TypeError unless the task's annotations restore the arguments."""
         for name, value in arguments.items():
-            if not isinstance(value, _SCALARS) and (change := self._change(name, value)):
-                return (f"in the argument {name} of task {self._task}, {change}; "
-                        "convert it, or annotate its type")
-        return None
-
-    def _change(self, name: str, value: object) -> str | None:
-        try:
-            if (parameter := self._signature.parameter_of(name)) not in self._shapes:
-                self._shapes[parameter] = _Shape(self._signature.hint(parameter))
-            return self._shapes[parameter].change(value)
-        except Exception:  # this is only advice; the encoder rejects what cannot be sent
-            return None
+            if type(value) not in _SCALARS:
+                if (parameter := self._signature.parameter_of(name)) not in self._shapes:
+                    self._shapes[parameter] = _Shape(self._signature.hint(parameter))
+                subject = f"the argument {name} of task {self._task}"
+                _require(self._shapes[parameter], value, subject, "convert or annotate it")
 
 
-def changing_zone(values: Iterable[object], depth: int = 4) -> bool:
-    """Whether they contain a time in a zone whose offset changes."""
-    for value in values:
-        if isinstance(value, _SCALARS):
-            continue
-        if isinstance(value, datetime):
-            with suppress(Exception):  # an application's own zone may need a date
-                if value.tzinfo and value.tzinfo.utcoffset(None) is None:
-                    return True
-        elif depth and not isinstance(value, type) and changing_zone(
-                value if isinstance(value, (list, tuple))
-                else (each for _, each in _fields_of(value)), depth - 1):
-            return True
-    return False
+def _require(shape: "_Shape", value: object, subject: str, advice: str) -> None:
+    try:
+        shape.check(value, MAX_DEPTH)
+    except _Change as change:
+        raise TypeError(f"in {subject}, {'; '.join((*change.args, advice)[:2])}") from None
+    except RecursionError:
+        raise too_deep(subject) from None
+
+
+def _check_plain(value: Any, levels: int) -> None:
+    """Visits every part of most payloads, so it makes no call for a scalar."""
+    if levels <= 0:
+        raise RecursionError
+    if isinstance(value, dict):
+        for key, each in value.items():
+            if type(key) is not str:
+                _check_key(key)
+            if type(each) not in _SCALARS:
+                _check_plain(each, levels - 1)
+    elif isinstance(value, list) or type(value) is tuple:
+        for each in value:
+            if type(each) not in _SCALARS:
+                _check_plain(each, levels - 1)
+    # An IntEnum or a StrEnum equals its JSON.
+    elif not isinstance(value, (str, int, float)) and (sent := to_plain(value)) is not value:
+        raise _Change(
+            f"a value of type {type(value).__name__} would arrive as {type(sent).__name__}")
+
+
+def _check_key(key: object) -> None:
+    if not isinstance(key, str):
+        raise _Change(f"a key of type {type(key).__name__} would arrive as str")
+
+
+def _check_zone(time: datetime) -> None:
+    """Only the offset travels, so the handler's calendar arithmetic would miss a change of it."""
+    is_changing = False
+    with suppress(Exception):  # an application's own zone may need a date
+        is_changing = time.tzinfo is not None and time.tzinfo.utcoffset(None) is None
+    if is_changing:
+        raise _Change("a datetime would arrive without its time zone",
+                      "convert it to UTC, and pass the zone's name if the task needs it")
 
 
 class _Shape:
@@ -62,41 +95,55 @@ class _Shape:
         self._hint = hint
         self._kind = typing.get_origin(hint) or hint
 
-    def change(self, value: Any) -> str | None:
-        if isinstance(value, _SCALARS):
-            return None
-        if alternatives := self._alternatives:
-            # A union leaves a value alone that has one of its JSON types.
-            plain = [each for each in alternatives
-                     if each._kind in (str, int, float) and isinstance(to_plain(value), each._kind)]
-            changes = [each.change(value) for each in plain or alternatives]
-            return changes[0] if all(changes) else None
-        if self._fields:
-            return _first((self._fields.get(name, _ANY), each) for name, each in _fields_of(value))
-        if self._converts and not self._parts and self._kind not in COLLECTIONS:
-            return None
-        if isinstance(value, dict):
-            return self._change_of_mapping(value)
-        if isinstance(value, list) or (
-                self._kind in COLLECTIONS and isinstance(value, (tuple, set, frozenset))):
-            if self._kind is tuple and len(self._parts) > 1:
-                return _first(zip(self._parts, value))
-            return (self._parts or [_ANY])[0]._change_of_any(value)
-        if (self._converts and self._kind not in COLLECTIONS) or (sent := to_plain(value)) is value:
-            return None  # it is converted, or the encoder rejects it
-        return f"a value of type {type(value).__name__} will arrive as {type(sent).__name__}"
+    def check(self, value: Any, levels: int) -> None:
+        """Raises _Change, or RecursionError if the value has more than `levels`."""
+        if type(value) in _SCALARS:
+            return
+        if not self._converts or levels <= 0:
+            _check_plain(value, levels)
+        elif self._alternatives:
+            self._check_union(value, levels)
+        elif self._fields:
+            for name, each in _fields_of(value):
+                self._fields.get(name, _ANY).check(each, levels - 1)
+        elif self._kind in COLLECTIONS and isinstance(value, (list, tuple, set, frozenset)):
+            parts = self._parts or [_ANY]
+            for part, each in zip(parts if len(parts) > 1 else parts * len(value), value):
+                part.check(each, levels - 1)
+        elif len(self._parts) == 2 and isinstance(value, dict):
+            for key, each in value.items():
+                if not self._converts_keys:
+                    _check_key(key)
+                self._parts[1].check(each, levels - 1)
+        elif self._kind in COLLECTIONS:
+            _check_plain(value, levels)
+        elif isinstance(value, datetime):
+            _check_zone(value)
+        elif is_model(type(value)) and self._kind in type(value).__mro__:
+            if _model_fields(type(value)) - _model_fields(self._kind):
+                raise self._arrives_as_this(value)
 
-    def _change_of_mapping(self, value: dict[Any, Any]) -> str | None:
-        for key in () if self._converts_keys else value:
-            if not isinstance(key, str):
-                return f"a key of type {type(key).__name__} will arrive as str"
-        return (self._parts[1] if len(self._parts) == 2 else _ANY)._change_of_any(value.values())
+    def _check_union(self, value: Any, levels: int) -> None:
+        """The first member that accepts the JSON converts it, unless it has a member's type."""
+        members = self._alternatives
+        if dataclasses.is_dataclass(value):
+            names = {name for name, _ in _fields_of(value)}
+            first = next((each for each in members if each._fields.keys() == names), None)
+            if first and first._fields and not isinstance(value, first._kind):
+                raise first._arrives_as_this(value)
+        plain = [each for each in members
+                 if each._kind in (str, int, float) and isinstance(to_plain(value), each._kind)]
+        changes = []
+        for each in plain or members:
+            try:
+                return each.check(value, levels)
+            except _Change as change:
+                changes.append(change)
+        raise changes[0]
 
-    def _change_of_any(self, values: Iterable[object]) -> str | None:
-        for value in values:
-            if not isinstance(value, _SCALARS) and (change := self.change(value)):
-                return change
-        return None
+    def _arrives_as_this(self, value: object) -> _Change:
+        return _Change(
+            f"a value of type {type(value).__name__} would arrive as {self._kind.__name__}")
 
     @cached_property
     def _converts(self) -> bool:
@@ -104,8 +151,7 @@ class _Shape:
 
     @cached_property
     def _converts_keys(self) -> bool:
-        return self._converts and converts(types.GenericAlias(
-            dict, (self._parts[0]._hint if self._parts else Any, Any)))
+        return converts(types.GenericAlias(dict, (self._parts[0]._hint, Any)))
 
     @cached_property
     def _parts(self) -> list["_Shape"]:
@@ -117,18 +163,20 @@ class _Shape:
         if self._kind in (typing.Union, types.UnionType):
             return self._parts
         return [_Shape(getattr(self._hint, name)) for name in ("__supertype__", "__value__")
-                if self._converts and hasattr(self._hint, name)]
+                if hasattr(self._hint, name)]
 
     @cached_property
     def _fields(self) -> dict[str, "_Shape"]:
-        return {name: _Shape(hint) for name, hint in field_hints(self._kind).items()}
+        with suppress(TypeError, ValueError):  # the constructor cannot be inspected
+            return {name: _Shape(hint) for name, hint in field_hints(self._kind).items()}
+        return {}
 
 
 _ANY = _Shape(Any)
 
 
-def _first(pairs: Iterable[tuple[_Shape, object]]) -> str | None:
-    return next(filter(None, (shape.change(value) for shape, value in pairs)), None)
+def _model_fields(model: Any) -> set[str]:
+    return set(model.model_fields if hasattr(model, "model_fields") else model.__fields__)
 
 
 def _fields_of(value: Any) -> Iterator[tuple[str, object]]:

@@ -39,7 +39,6 @@ class Queue:
     def __init__(self, producer: Producer, registry: Registry, name: str) -> None:
         self.name = name
         self._producer = producer
-        self._mistakes = producer.mistakes
         self._registry = registry
 
     def group(self, name: str) -> "Group":
@@ -179,8 +178,8 @@ class Queue:
 
     def _send(self, operation: _Operation[T]) -> Future[T]:
         declared = self._registry.queues.get(self.name)
-        return self._producer.call(lambda transport: operation(
-            QueueRequests(transport, self._producer.timeout, self.name, declared, self._mistakes)))
+        return self._producer.call(lambda transport: operation(QueueRequests(
+            transport, self._producer.timeout, self.name, declared, self._registry.warnings)))
 
 
 def _to_removal(
@@ -197,7 +196,6 @@ class Group:
 
     def __init__(self, queue: Queue, name: str) -> None:
         self.name = name
-        self._mistakes = queue._mistakes
         self._queue = queue
 
     def counts(self) -> GroupCounts:

@@ -26,9 +26,11 @@ from ..base.background import complete, result_of, wait_for
 from ..base.durations import Duration, Time, limit, milliseconds, to_time
 from ..base.iso import parse_time
 from ..base.options import checked
+from ..base.round_trip import require_unchanged
 from ..errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError, is_not_found
 from ..jobs.steps.states import ATTEMPT
 from ..protocol.message import STEPS_LISTING, Call, Receipt, check_name, job_path, to_start
+from ..protocol.results import read_result
 from ..protocol.transport import Transport
 from .output import LogLine, OutputEntry, entries_of, to_line
 from .producer import Producer
@@ -182,7 +184,6 @@ class JobHandle(Generic[R]):
         self.duplicate = receipt is not None and receipt.duplicate
         """Whether the job existed already, possibly from a resend."""
         self._producer = producer
-        self._mistakes = producer.mistakes
         self._decode = decode
         self._path = job_path(queue, job_id)
         # The receipt of a staged job, until a broker has reported the job.
@@ -220,7 +221,10 @@ class JobHandle(Generic[R]):
     def result(self, timeout: Duration | None = None) -> R: ...
 
     def result(self, timeout: Duration | None = None) -> Any:
-        """Waits for the task's return value. Raises JobFailedError or WaitTimeoutError."""
+        """Waits for the task's return value.
+
+        Raises JobFailedError, WaitTimeoutError or LostResultError.
+        """
         return self._result_of(self._wait(timeout))
 
     @overload
@@ -373,6 +377,7 @@ class JobHandle(Generic[R]):
 
     def _signal(self, name: str, value: object) -> Future[bool]:
         check_name("the name of a signal", name)
+        require_unchanged(f"the signal {name}", value)
         return self._post("signals", name, f'{{"value":{to_stored(value)}}}')
 
     async def _send(self, topic: str, value: object, message_id: str | None,
@@ -380,11 +385,10 @@ class JobHandle(Generic[R]):
         message_id = str(uuid4()) if message_id is None else message_id
         check_name("a topic", topic)
         check_name("the id of a message", message_id)
+        require_unchanged(f"a message of the topic {topic}", value)
         members = f'"id":{to_json(message_id)},"value":{to_stored(value)}'
         if start is None:
             return await result_of(self._post("messages", topic, f"{{{members}}}"), is_async)
-        if not isinstance(start, Call):
-            raise TypeError(f"start must be a task.call(...), not {start!r}")
         call = to_start(await start.encode(is_async, None, False, 0), self.queue, self.job_id)
         stored = await result_of(
             self._post("start", topic, f'{{{members},"start":{call}}}'), is_async)
@@ -405,8 +409,6 @@ class JobHandle(Generic[R]):
     def _retry(
         self, forget: Collection[str], children: bool, restart: bool, force: bool
     ) -> Future[JobStatus]:
-        if isinstance(forget, str):
-            raise TypeError("forget must be a list of names, not a string")
         options = {"forget": list(forget), "children": children, "restart": restart, "force": force}
         repair = {name: value for name, value in options.items() if value}
         if restart and len(repair) > 1:
@@ -445,7 +447,7 @@ class JobHandle(Generic[R]):
         if status.state != "completed":
             cause = f"; last error: {status.last_error}" if status.last_error else ""
             raise JobFailedError(f"{self} is {status.state}{cause}", status.state)
-        return self._decode(status.result)
+        return self._decode(read_result(self.job_id, status.result))
 
     async def _outcome(self, transport: Transport, timeout: Duration | None) -> JobStatus:
         left = math.inf if timeout is None else limit("timeout", timeout)

@@ -5,7 +5,7 @@ import math
 import os
 import threading
 from collections import deque
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import Future, wait
 from functools import partial
 from time import monotonic, time
@@ -14,7 +14,7 @@ from typing import Any, Protocol, TypeVar
 from ..base import greenlets
 from ..base.background import result_of
 from ..base.greenlets import running_loop
-from ..errors import BufferFullError, QueenError
+from ..errors import BufferFullError, QueenError, name_job
 from ..jobs import tracing
 from ..jobs.middleware import Hook, around
 from ..jobs.registry import Registry
@@ -58,7 +58,6 @@ class Producer:
         self, brokers: Brokers, registry: Registry, timeout: float, max_bytes: int
     ) -> None:
         self.timeout = timeout
-        self.mistakes = registry.mistakes
         self.captured_by: Recorder | None = None
         self.default_recorder: Callable[[], Recorder | None] = lambda: None
         """A framework replaces this, so that its test runner implies the test mode."""
@@ -80,8 +79,7 @@ class Producer:
         receipt = None
         staged: deque[_Staged] = deque()
         async with around(self._hooks(), job, is_async):
-            await self._check_held(job, is_async)
-            submitted = self._submit(job, staged)
+            submitted = self._submit(job, await self._encode(job, is_async), staged)
             await self._stage(staged, is_async)
             receipt = await result_of(submitted, is_async)
         if not receipt:
@@ -90,34 +88,44 @@ class Producer:
             await self.recorder.after_enqueue(is_async)
         return receipt
 
-    async def push_many(self, jobs: Iterable[NewJob], is_async: bool) -> list[Receipt]:
-        """The hooks end when a job is in the buffer, because the jobs are confirmed together."""
-        receipts: list[Future[Receipt]] = []
+    async def push_many(self, jobs: Sequence[NewJob], is_async: bool) -> list[Receipt | Exception]:
+        """Encodes every job before it sends one. The hooks end when their job is encoded."""
+        messages: list[Message] = []
+        try:
+            for index, job in enumerate(jobs):
+                async with around(self._hooks(), job, is_async):
+                    messages.append(await self._encode(job, is_async))
+                if len(messages) == index:
+                    raise QueenError(_SUPPRESSED)
+        except Exception as error:
+            name_job(error, index)
+            raise
         staged: deque[_Staged] = deque()
-        confirmed = 0
-        for job in jobs:
-            async with around(self._hooks(), job, is_async):
-                await self._check_held(job, is_async)
-                while True:
-                    try:
-                        receipts.append(self._submit(job, staged))
-                        break
-                    except BufferFullError:
-                        if confirmed == len(receipts):
-                            raise
-                    await self._stage(staged, is_async)
-                    await result_of(receipts[confirmed], is_async)
-                    confirmed += 1
+        receipts: list[Future[Receipt]] = []
+        results: list[Receipt | Exception] = []
+        obstacle: Exception | None = None
+        while len(receipts) < len(jobs) and not obstacle:
+            try:
+                receipts.append(self._submit(jobs[len(receipts)], messages[len(receipts)], staged))
+            except BufferFullError as error:
+                # The oldest job makes room. If it fails, each further buffer would wait as long.
+                await self._stage(staged, is_async)
+                is_own = len(results) < len(receipts)
+                if is_own:
+                    results.append(await _outcome(receipts[len(results)], is_async))
+                obstacle = None if is_own and isinstance(results[-1], Receipt) else error
         await self._stage(staged, is_async)
+        results += [await _outcome(each, is_async) for each in receipts[len(results):]]
         if self.recorder:
             await self.recorder.after_enqueue(is_async)
-        return [await result_of(each, is_async) for each in receipts]
+        return results + [obstacle] * (len(jobs) - len(results)) if obstacle else results
 
     async def prepare_child(self, job: NewJob, is_async: bool, source: str | None) -> Message:
         """For a child, which is sent with a step. `source` is its parent's queue, if encrypted."""
         message = await self._prepare(job, is_async, encrypted=bool(source))
         if source and not self.recorder:
-            await self._sender().check_target(source, message.queue, "starts children in", is_async)
+            await self._sender().check_target(
+                source, message.queue, "starts children in", self.timeout, is_async)
         return message
 
     async def prepare_emitted(self, job: NewJob, is_async: bool, source: str | None) -> Message:
@@ -126,7 +134,8 @@ class Producer:
         if message.has_chosen_job_id and not self.recorder:
             await self._sender().check_job_id(message.queue, is_async)
         if source and not self.recorder:
-            await self._sender().check_target(source, message.queue, "emits to", is_async)
+            await self._sender().check_target(
+                source, message.queue, "emits to", self.timeout, is_async)
         return message
 
     async def prepare_queue(self, queue: str, is_async: bool, encrypted: bool = False) -> None:
@@ -172,16 +181,21 @@ class Producer:
             return encode(job)
         raise QueenError(_SUPPRESSED)
 
-    async def _check_held(self, job: NewJob, is_async: bool) -> None:
-        """Rejects a job id while the caller can still roll its transaction back."""
-        is_held = job.connection is not None or job.after_commit
-        if is_held and job._has_chosen_job_id and not self.recorder:
-            await self._sender().check_job_id(job.queue, is_async)
-
-    def _submit(self, job: NewJob, staged: deque[_Staged]) -> Future[Receipt]:
+    async def _encode(self, job: NewJob, is_async: bool) -> Message:
+        """Rejects what it can while the caller can still roll its transaction back."""
         message = encode(job)
         if job.connection is not None:
             sql.check(job.connection, message.json)
+            declared = self._registry.queues.get(job.queue)
+            if declared and declared.merged.get("encryptionEnabled"):
+                raise QueenError(f"queue {job.queue} is encrypted, and the database cannot encrypt "
+                                 "a job in a transaction")
+        is_held = job.connection is not None or job.after_commit
+        if is_held and message.has_chosen_job_id and not self.recorder:
+            await self._sender().check_job_id(job.queue, is_async)
+        return message
+
+    def _submit(self, job: NewJob, message: Message, staged: deque[_Staged]) -> Future[Receipt]:
         if self.recorder:
             return resolved(self.recorder.record(job, message))
         self._registry.is_in_use = True
@@ -246,6 +260,14 @@ class Producer:
             return pid, None
         # The hub of a real thread runs only while that thread waits, so no other can rely on it.
         return pid, "main" if hub.main_hub or (pid, "main") in self._senders else hub
+
+
+async def _outcome(receipt: Future[Receipt], is_async: bool) -> Receipt | Exception:
+    try:
+        stored = await result_of(receipt, is_async)
+    except Exception as error:
+        return error
+    return stored
 
 
 def resolved(value: T) -> Future[T]:

@@ -32,29 +32,25 @@ class QueueChecks:
         if self.is_ready(queue):
             return
         declared = self._registry.queues[queue]
-        wants_encryption = declared.merged.get("encryptionEnabled")
         try:
             settings = await load_settings(self._transport(), declared, declare=True,
                                            encrypt=encrypted, deadline=deadline)
             if settings.cumulative and declared.defaults:
                 self._cumulative[queue] = settings
-            if wants_encryption and not settings.encrypted:
-                self._registry.mistakes.warn(
-                    f"queue {queue} is not encrypted, so its payloads are readable until a worker "
-                    "or an operator applies encryptionEnabled; a producer changes no queue")
             # With cumulative acks, a key only orders the jobs.
             if declared.merged.get("keyed", declared.keyed) and not (
                     settings.keyed or settings.cumulative):
-                self._registry.mistakes.warn(
+                self._registry.warnings.warn(
                     f"queue {queue} is not keyed, so its keys get no fair share of the workers; "
                     "start a worker whose code declares the key, or the queue option keyed")
             if self._registry.notices(queue):  # a job can be cancelled before any worker starts
                 await subscribe(self._transport(), queue, deadline)
+            await self.check_encryption(queue, settings, deadline)
         except BrokerError as error:
             # A write-only token may push, but may not read or create a queue.
             if error.status != 403:
                 raise
-            if wants_encryption:
+            if declared.merged.get("encryptionEnabled"):
                 log.warning("cannot check that queue %s is encrypted, so its payloads may be "
                             "readable: %s", queue, error)
             else:
@@ -71,7 +67,7 @@ class QueueChecks:
         A cumulative queue is read each time, because a worker or an operator may have changed it.
         """
         async def read() -> None:
-            self._cumulative[queue] = await self._read(queue)
+            self._cumulative[queue] = await self._read(queue, monotonic())
 
         if queue in self._cumulative and self._cumulative[queue].cumulative:
             await self.attempt(f"check that queue {queue} tracks jobs", read)
@@ -89,23 +85,28 @@ class QueueChecks:
         return (source != target and (source, target) not in self._targets
                 and not (declared and "encryptionEnabled" in declared.merged))
 
-    async def check_target(self, source: str, target: str, relation: str) -> None:
-        """Warns if `target` lacks the encryption of `source`, which for example "emits to" it."""
-        async def check() -> None:
-            if not (await self._read(target)).encrypted:
-                self._registry.mistakes.warn(
-                    f"queue {source} is encrypted and {relation} queue {target}, which is not, so "
-                    "those payloads are readable; declare encryption_enabled for that queue, as "
-                    "False if this is intended")
-            self._targets.add((source, target))
+    async def check_target(self, source: str, target: str, relation: str, deadline: float) -> None:
+        """Raises if `target` lacks the encryption of `source`, which for example "emits to" it."""
+        try:
+            if not (await self._read(target, deadline)).encrypted:
+                raise _readable(source, relation, target)
+        except BrokerError as error:
+            if error.status != 403:
+                raise
+            log.warning("cannot check that queue %s is encrypted: %s", target, error)
+        self._targets.add((source, target))
 
-        await self.attempt(f"check that queue {target} is encrypted like {source}", check)
-
-    async def check_moves(self, source: str) -> None:
-        """For the tasks that have left the encrypted queue `source`."""
+    async def check_encryption(self, queue: str, settings: QueueSettings, deadline: float) -> None:
+        """Raises if a queue lacks the encryption that it declares, or that one of its tasks had."""
+        is_wanted = self._registry.queues[queue].merged.get("encryptionEnabled")
+        if settings.encrypted or is_wanted is False:
+            return
+        if is_wanted:
+            raise QueenError(f"queue {queue} is declared as encrypted but is not, so its payloads "
+                             "would be readable; start a worker to apply the option")
         for task, former, target in self._registry.moves:
-            if former == source and self.must_check_target(source, target):
-                await self.check_target(source, target, f"its task {task} has moved to")
+            if target == queue and (await self._read(former, deadline)).encrypted:
+                raise _readable(former, f"its task {task} has moved to", queue)
 
     async def attempt(self, action: str, request: Callable[[], Awaitable[None]]) -> None:
         """For a caller that can proceed without a broker or a token, such as a transaction."""
@@ -118,5 +119,12 @@ class QueueChecks:
             self._next_attempts[action] = monotonic() + _OUTAGE_PAUSE
             log.warning("cannot %s: %s", action, error)
 
-    async def _read(self, queue: str) -> QueueSettings:
-        return await load_settings(self._transport(), Declaration(queue), deadline=monotonic())
+    async def _read(self, queue: str, deadline: float) -> QueueSettings:
+        return await load_settings(self._transport(), Declaration(queue), deadline=deadline)
+
+
+def _readable(source: str, relation: str, target: str) -> QueenError:
+    return QueenError(
+        f"queue {source} is encrypted and {relation} queue {target}, which is not, so those "
+        "payloads would be readable; declare encryption_enabled for that queue, as False if this "
+        "is intended")

@@ -8,7 +8,7 @@ from urllib.parse import quote, urlencode
 
 from ..base.arguments import to_json
 from ..base.iso import parse_time
-from ..base.options import Mistakes
+from ..base.options import Warnings
 from ..errors import BrokerError, is_not_found
 from ..protocol.queues import Declaration, load_settings, queue_path, read_queue
 from ..protocol.transport import Transport
@@ -39,9 +39,9 @@ _UNUSED = {**NO_JOBS, "paused": False, "jobs": [], "replayed": 0, "deleted": 0, 
 class QueueRequests:
     def __init__(
         self, transport: Transport, timeout: float, name: str, declared: Declaration | None,
-        mistakes: Mistakes,
+        warnings: Warnings,
     ) -> None:
-        self._mistakes = mistakes
+        self._warnings = warnings
         self._transport = transport
         self._timeout = timeout
         self._name = name
@@ -134,7 +134,7 @@ class QueueRequests:
             return
         found = await read_queue(self._transport, self._name, self._deadline())
         if groups := found.get("consumerGroups"):
-            self._mistakes.warn(
+            self._warnings.warn(
                 f"queue {self._name} has the consumer groups {', '.join(groups)}, which its own "
                 f"counts, jobs and clear_failed leave out; use its group({groups[0]!r})")
 

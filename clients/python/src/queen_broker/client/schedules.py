@@ -40,13 +40,9 @@ class Schedules:
 
     def __init__(
         self, producer: Producer, queue: str, task: str, describe: Callable[..., Schedule],
-        has_connection: bool = False,
     ) -> None:
         self._producer = producer
-        self._mistakes = producer.mistakes
         self._describe = describe
-        self._task = task
-        self._has_connection = has_connection
         self._queue = quote(queue, safe="")
         self._prefix = f"task:{task.replace('%', '%25').replace(':', '%3A')}:"
 
@@ -117,23 +113,16 @@ class Schedules:
         return [*found]
 
     async def _remove(self, is_async: bool, name: str) -> bool:
-        self._warn_of_connection("remove")
         timer = {"op": "cancel", "queue": unquote(self._queue), "timerKey": self._key(name)}
         return await self._apply(is_async, timer)
 
     async def _run(self, is_async: bool, name: str) -> None:
-        self._warn_of_connection("run")
         path = f"schedules/{self._queue}/run/{quote(self._key(name), safe='')}"
         await self._producer.timers(is_async, path, "timerKey", "")
 
     async def _apply(self, is_async: bool, operation: object) -> bool:
         response = await self._producer.timers(is_async, "timers", "results", to_json([operation]))
         return bool(response["results"][0]["ok"])
-
-    def _warn_of_connection(self, method: str) -> None:
-        if self._has_connection:
-            self._mistakes.warn(f"schedules.{method} of task {self._task} ignores the option "
-                                "connection, so a rollback does not undo it")
 
     def _key(self, name: str) -> str:
         check_name("the name of a schedule", name, 200 - len(self._prefix.encode()))

@@ -76,10 +76,14 @@ class Sender:
 
         await result_of(self.call(check), is_async)
 
-    async def check_target(self, source: str, target: str, relation: str, is_async: bool) -> None:
-        """Warns if `target` lacks the encryption of `source`."""
+    async def check_target(
+        self, source: str, target: str, relation: str, timeout: float, is_async: bool
+    ) -> None:
+        """Raises if `target` lacks the encryption of `source`."""
         if self._checks.must_check_target(source, target):
-            checking = self.call(lambda _: self._checks.check_target(source, target, relation))
+            deadline = monotonic() + timeout
+            checking = self.call(
+                lambda _: self._checks.check_target(source, target, relation, deadline))
             await result_of(checking, is_async)
 
     def prepare_staging(self, queue: str) -> Future[str | None]:

@@ -1,7 +1,7 @@
 """Tasks, as their callers see them."""
 import json
 import sys
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from datetime import tzinfo
 from functools import update_wrapper
 from time import time
@@ -12,8 +12,8 @@ from ..base.arguments import Signature, to_json
 from ..base.background import complete
 from ..base.durations import MAX_WAIT, Duration, Time, is_time, seconds, timestamp, zone_name
 from ..base.options import checked
-from ..base.round_trip import RoundTrip, changing_zone
-from ..errors import BrokerError
+from ..base.round_trip import RoundTrip
+from ..errors import BrokerError, PartialEnqueueError, name_job
 from ..jobs.job import CURRENT_JOB, Handler
 from ..jobs.notices import FailureHook
 from ..jobs.registry import Registry, Schedule, to_cron
@@ -30,6 +30,9 @@ OnFailure = TypeVar("OnFailure", bound=FailureHook)
 Key = Callable[..., Id | None]
 
 _KEEP: Any = object()
+_UNSCHEDULED = {"connection": None, "at": None, "delay": 0, "debounce": None, "id": None,
+                "reuse": True}
+"""The options that a schedule cannot have, with their defaults."""
 _CELERY = {"delay": "enqueue(...)", "apply_async": "options(...).enqueue(...)"}
 
 
@@ -53,11 +56,11 @@ class Task(Generic[P, R, E]):
         self._queues = queues
         self._function = function
         self._signature = signature.inspected
+        self._defaults = signature.defaults
         self._decode_result = signature.result
         self._handler = handler
         self._key = key
         self._registry = registry
-        self._mistakes = registry.mistakes
         self._round_trip = RoundTrip(name, signature)
         self._producer = producer
         self._to_result = enqueued
@@ -85,8 +88,10 @@ class Task(Generic[P, R, E]):
     @property
     def schedules(self) -> Schedules:
         """Sets and removes recurring jobs at run time, such as one for each user."""
-        return Schedules(self._producer, self.queue, self.name, self._schedule,
-                         self._options.get("connection") is not None)
+        if self._options.get("connection") is not None:
+            raise TypeError(f"the schedules of task {self.name} cannot have the option connection, "
+                            "because a rollback would not undo their changes")
+        return Schedules(self._producer, self.queue, self.name, self._schedule)
 
     def __repr__(self) -> str:
         return f"<task {self.name} of queue {self.queue}>"
@@ -108,26 +113,36 @@ class Task(Generic[P, R, E]):
         pushing = self._producer.push(self._job(args, kwargs), True)
         return self._enqueued(await self._explained(pushing))
 
-    def enqueue_many(self, jobs: Iterable[Mapping[str, object]]) -> list[E]:
-        """Enqueues a job for each mapping of arguments. After an error, some may be stored."""
-        receipts = complete(self._explained(self._producer.push_many(self._jobs(jobs), False)))
-        return list(map(self._enqueued, receipts))
+    def enqueue_many(
+        self, jobs: Iterable[Mapping[str, object]], *, ids: Iterable[Id] | None = None,
+        job_ids: Iterable[str] | None = None,
+    ) -> list[E]:
+        """Enqueues a job for each mapping of arguments. If one is invalid, it enqueues none.
 
-    async def enqueue_many_async(self, jobs: Iterable[Mapping[str, object]]) -> list[E]:
+        Raises PartialEnqueueError if the broker stores only some of them.
+
+        ids, job_ids: The option `id` or `job_id` of each job, in the same order.
+        """
+        return complete(self._explained(self._enqueue_many(jobs, ids, job_ids, False)))
+
+    async def enqueue_many_async(
+        self, jobs: Iterable[Mapping[str, object]], *, ids: Iterable[Id] | None = None,
+        job_ids: Iterable[str] | None = None,
+    ) -> list[E]:
         """Like `enqueue_many`, for async callers."""
-        receipts = await self._explained(self._producer.push_many(self._jobs(jobs), True))
-        return list(map(self._enqueued, receipts))
+        return await self._explained(self._enqueue_many(jobs, ids, job_ids, True))
 
     def call(self, /, *args: P.args, **kwargs: P.kwargs) -> Call[R]:
         """Describes a job for `Job.children`, `Job.invoke` or `JobHandle.send` to start."""
         if any(self._options.get(name) for name in ("delay", "at", "debounce", "connection")):
             raise ValueError("a child cannot have a delay, debounce or a connection")
-        unused = [self._job(args, kwargs)]  # each further use is another child, with its own id
+        # The values are checked in `encode`, which a replay does not call for a stored child.
+        self._signature.bind(*args, **kwargs)
 
         async def encode(
             is_async: bool, source: str | None, is_invoked: bool, priority: int
         ) -> Message:
-            job = unused.pop() if unused else self._job(args, kwargs)
+            job = self._job(args, kwargs)  # each use is another child, with its own id
             if is_invoked:
                 job.payload["invoked"] = True
             job.track, job.priority, job.delay = True, max(job.priority, priority), 0
@@ -193,7 +208,8 @@ class Task(Generic[P, R, E]):
     ) -> None:
         """Declares a recurring job. It takes effect when a worker of the App starts.
 
-        Give either `cron` or `every`. `name` distinguishes the schedules of one task.
+        The App needs a name. Give either `cron` or `every`. `name` distinguishes the schedules
+        of one task.
         With `job_id`, an occurrence is tracked, and is skipped while the previous is unfinished.
         Without it, each occurrence of a tracked task has an id of its own.
         The queue, partition, priority, headers, job id and expiry from `options` apply too.
@@ -207,7 +223,11 @@ class Task(Generic[P, R, E]):
         job_id: str | None = None,
     ) -> Schedule:
         given, arguments = self._options, self._arguments((), args or {})
-        self._warn_of_unscheduled_options()
+        for option, default in _UNSCHEDULED.items():
+            if given.get(option, default) != default:
+                raise TypeError(f"a schedule of task {self.name} cannot have the option {option}")
+        if cron and not timezone and (zone := self._registry.local_zone):
+            raise ValueError(f'schedule {name} needs a timezone, such as "{zone}" or "UTC"')
         partition = self._partition(arguments)
         payload: dict[str, object] = {"task": self.name, "args": arguments}
         if (expires := given.get("expires")) is not None:
@@ -222,16 +242,6 @@ class Task(Generic[P, R, E]):
             priority or given.get("priority", 0), job_id or given.get("job_id"),
             self._handler.stores_result, None if partition is None else str(partition),
             json.loads(to_json(given.get("headers") or None)))
-
-    def _warn_of_unscheduled_options(self) -> None:
-        """Strict mode allows them, because one copy of a task may both enqueue and schedule."""
-        defaults = {"connection": None, "at": None, "delay": 0, "debounce": None, "id": None,
-                    "reuse": True}
-        for option, default in defaults.items():
-            if self._options.get(option, default) != default:
-                effect = ", so a rollback does not undo it" if option == "connection" else ""
-                self._mistakes.warn(
-                    f"a schedule of task {self.name} ignores the option {option}{effect}")
 
     def _with(self, options: Mapping[str, Any]) -> "Task[P, R, E]":
         check_priority(options.get("priority", 0))
@@ -284,9 +294,7 @@ class Task(Generic[P, R, E]):
     def _partition(self, arguments: dict[str, Any]) -> Any:
         if (partition := self._options.get("partition")) is not None or not self._key:
             return partition
-        defaults = {name: each.default for name, each in self._signature.parameters.items()
-                    if each.default is not each.empty}
-        key = self._key(**{**defaults, **arguments})
+        key = self._key(**{**self._defaults, **arguments})
         if isinstance(key, bool) or not isinstance(key, (str, int, UUID, type(None))):
             raise TypeError(f"the key of task {self.name} must be a string, an integer or a UUID, "
                             f"not a {type(key).__name__}")
@@ -294,18 +302,35 @@ class Task(Generic[P, R, E]):
             raise ValueError(f"the key of task {self.name} is empty")
         return getattr(key, "value", key)  # of an enum
 
-    def _jobs(self, jobs: Iterable[Mapping[str, object]]) -> Iterator[NewJob]:
+    async def _enqueue_many(
+        self, given: Iterable[Mapping[str, object]], ids: Iterable[Id] | None,
+        job_ids: Iterable[str] | None, is_async: bool,
+    ) -> list[E]:
         if self._options.get("id") is not None or self._options.get("job_id") is not None:
-            raise ValueError("several messages cannot share one id")
-        return (self._job((), kwargs) for kwargs in jobs)
+            raise ValueError("several jobs cannot share one id; pass ids or job_ids")
+        rows, jobs = list(given), []
+        own = {name: list(values) for name, values in (("id", ids), ("job_id", job_ids))
+               if values is not None}
+        if any(len(values) != len(rows) for values in own.values()):
+            raise ValueError("ids and job_ids must have one entry for each job")
+        try:
+            for index, row in enumerate(rows):
+                options: dict[str, Any] = {name: values[index] for name, values in own.items()}
+                jobs.append((self.options(**options) if own else self)._job((), row))
+        except Exception as error:
+            name_job(error, index)
+            raise
+        results = list(enumerate(await self._producer.push_many(jobs, is_async)))
+        stored = {n: self._enqueued(each) for n, each in results if isinstance(each, Receipt)}
+        failed = {n: each for n, each in results if isinstance(each, Exception)}
+        if failed and stored:
+            raise PartialEnqueueError(stored, failed) from failed[min(failed)]
+        if failed:
+            raise failed[0]
+        return list(stored.values())
 
     def _arguments(self, args: Any, kwargs: Any) -> dict[str, Any]:
         self._signature.bind(*args, **kwargs)  # a wrong call fails here, not in the worker
         arguments = dict(zip(self._signature.parameters, args), **kwargs)
-        if problem := self._round_trip.problem(arguments):
-            self._mistakes.report(problem)
-        if changing_zone(arguments.values()):  # the instant is right, so strict mode allows it
-            self._mistakes.warn(f"a datetime in the arguments of task {self.name} will arrive with "
-                                "its UTC offset but without its time zone; pass the zone's name "
-                                "too if the task does calendar arithmetic")
+        self._round_trip.check(arguments)
         return arguments

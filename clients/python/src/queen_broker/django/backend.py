@@ -3,14 +3,15 @@ import hashlib
 import inspect
 import math
 import re
+import secrets
 import traceback
-import uuid
 from dataclasses import replace
-from datetime import timedelta
+from datetime import datetime, timedelta
 from time import time
 from typing import Any
 
 from asgiref.sync import sync_to_async
+from django.conf import settings
 from django.tasks import task_backends
 from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.base import TaskContext, TaskError, TaskResult, TaskResultStatus
@@ -32,6 +33,9 @@ _STATUSES = {
     **dict.fromkeys(("dead", "cancelled", "removed"), TaskResultStatus.FAILED),
 }
 _RAISED = re.compile(r"^([\w.]+)(?::|$)", re.MULTILINE)
+_OPTIONS = re.compile(r"_([0-9a-f]+)_([0-9a-f]+)$")
+_LOWEST_PRIORITY = -100  # Django's
+_EPOCH = datetime.fromisoformat("1970-01-01T00:00+00:00")
 _MAX_STAGED = 60  # seconds for which an unknown job may still be in its transaction; a guess
 
 # Django has a backend object for each thread, but a task is declared once.
@@ -59,15 +63,16 @@ class QueenBackend(BaseTaskBackend):
             name = task.module_path
             if _key(name, queue) in _declared:  # by another backend, with other options
                 name += f"@{self.alias}"
-            declare = app.task(queue=queue, name=name, track=True, **self.options)
+            # A running worker cannot take another queue, to which `using` may still send a job.
+            is_late = app._registry.workers > 0 and queue not in app._registry.task_queues
+            declare = app.task(queue=queue, name=name, track=True, remote=is_late, **self.options)
             _keys[place] = _key(name, queue)
             _declared[_keys[place]] = task, self, declare(self._handler(task))
 
     def enqueue(self, task: Any, args: Any, kwargs: Any) -> Any:
         self.validate_task(task)
-        # The id is all that `get_result` receives. Django promises fewer than 64 characters.
         key = _keys[self.alias, task.module_path, task.queue_name]
-        result_id = f"{key}-{int(time()):x}-{uuid.uuid4().hex}"
+        result_id = _new_id(key, task)
         now = timezone.now()
         result = self._result(task, result_id, JobStatus("waiting", created_at=now), args, kwargs)
         _declared[key][2].options(
@@ -85,12 +90,13 @@ class QueenBackend(BaseTaskBackend):
         except (KeyError, ValueError):
             raise TaskResultDoesNotExist(result_id) from None
         try:
-            status = app.job(declared.queue, result_id).status()
+            status = app.job(declared.queue, result_id).status(with_args=True)
         except JobNotFoundError:
             if age > _MAX_STAGED:
                 raise TaskResultDoesNotExist(result_id) from None
             status = JobStatus("staged")
-        return backend._result(task, result_id, status)
+        task = backend._as_enqueued(task, declared.queue, result_id)
+        return backend._result(task, result_id, status, **status.args or {})
 
     def _handler(self, task: Any) -> Any:
         async def run(args: Any, kwargs: Any) -> Any:
@@ -102,17 +108,20 @@ class QueenBackend(BaseTaskBackend):
     async def _attempt(self, task: Any, args: Any, kwargs: Any, is_async: bool) -> object:
         """Runs the task between Django's signals. Never suspends unless `is_async`."""
         job = current_job()
-        running = JobStatus("running", job.attempt, started_at=timezone.now())
+        task = self._as_enqueued(task, job.queue, job.job_id or "")
+        running = JobStatus("running", job.attempt, created_at=job.enqueued_at,
+                            started_at=timezone.now())
 
-        async def send(signal: Any, **fields: Any) -> Any:
+        async def send(notify: Any, **fields: Any) -> Any:
             result = self._result(task, job.job_id, replace(running, **fields), args, kwargs)
             if is_async:  # a receiver may use the database
-                await sync_to_async(signal.send)(type(self), task_result=result)
+                await sync_to_async(notify)(type(self), task_result=result)
             else:
-                signal.send(type(self), task_result=result)
+                notify(type(self), task_result=result)
             return result
 
-        started = await send(task_started)
+        finish = task_finished.send_robust  # the error of a receiver must not repeat the task
+        started = await send(task_started.send)
         context = [TaskContext(task_result=started)] if task.takes_context else []
         try:
             returned = task.func(*context, *args, **kwargs)
@@ -123,22 +132,32 @@ class QueenBackend(BaseTaskBackend):
             is_final = is_permanent(cause) or not (
                 job._attempt and job._attempt.handler.may_retry(cause))
             if not returns and (job.last_attempt or is_final):
-                await send(task_finished, state="dead", finished_at=timezone.now(),
+                await send(finish, state="dead", finished_at=timezone.now(),
                            last_error=traceback.format_exc())
             raise
         if not job.waits_for:
-            await send(task_finished, state="completed", finished_at=timezone.now(), result=value)
+            await send(finish, state="completed", finished_at=timezone.now(), result=value)
         return value
+
+    def _as_enqueued(self, task: Any, queue: str, result_id: str) -> Any:
+        """Repeats the producer's `using`. The id of a stored job may lack the options."""
+        options = {}
+        if match := _OPTIONS.search(result_id):
+            priority, due = (int(each, 16) for each in match.groups())
+            run_after = _in_django(_EPOCH + timedelta(microseconds=due)) if due else None
+            options = {"priority": priority + _LOWEST_PRIORITY, "run_after": run_after}
+        return replace(task, backend=self.alias, queue_name=queue, **options)
 
     def _result(
         self, task: Any, result_id: str | None, status: JobStatus, args: Any = (),
         kwargs: Any = None,
     ) -> Any:
         errors = [each["error"] for each in status.errors] or filter(None, [status.last_error])
+        started_at = _in_django(status.started_at)
         result = TaskResult(
             task=task, id=result_id, status=_STATUSES.get(status.state, TaskResultStatus.READY),
-            enqueued_at=status.created_at, started_at=status.started_at,
-            last_attempted_at=status.started_at, finished_at=status.finished_at, args=args,
+            enqueued_at=_in_django(status.created_at), started_at=started_at,
+            last_attempted_at=started_at, finished_at=_in_django(status.finished_at), args=args,
             kwargs=kwargs or {}, backend=self.alias, errors=list(map(_to_error, errors)),
             worker_ids=["queen"] * status.attempts)
         object.__setattr__(result, "_return_value", status.result)  # as Django's own backends do
@@ -147,6 +166,22 @@ class QueenBackend(BaseTaskBackend):
 
 def _key(name: str, queue: str) -> str:
     return hashlib.sha256(f"{name}:{queue}".encode()).hexdigest()[:16]
+
+
+def _new_id(key: str, task: Any) -> str:
+    """The id is all that `get_result` receives, so it carries the options of `using`.
+
+    Django promises fewer than 64 characters.
+    """
+    due = max(round(task.run_after.timestamp() * 1e6), 0) if task.run_after else 0
+    priority = int(task.priority) - _LOWEST_PRIORITY
+    return f"{key}-{int(time()):x}-{secrets.token_hex(10)}_{priority:x}_{due:x}"
+
+
+def _in_django(moment: datetime | None) -> datetime | None:
+    """Without USE_TZ, Django's times are local and have no zone."""
+    is_converted = moment and not settings.USE_TZ and timezone.is_aware(moment)
+    return timezone.make_naive(moment) if is_converted else moment
 
 
 def _to_error(text: str) -> Any:

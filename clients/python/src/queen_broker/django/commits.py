@@ -5,14 +5,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..base.private_names import takes, warn_of_change
-from ..errors import BufferFullError, UnavailableError
 
 
-def on_commit(
-    connection: Any, raises_outages: bool, send: Callable[[], object]
-) -> Callable[[], bool]:
+def on_commit(connection: Any, send: Callable[[], object]) -> Callable[[], bool]:
     """Serves as `NewJob.after_commit`."""
-    connection.on_commit(callback := _Send(send, raises_outages))
+    connection.on_commit(callback := _Send(send))
     run_callbacks = getattr(connection, "run_and_clear_commit_hooks", None)
     if callback not in _callbacks_of(connection, -1) or not takes(run_callbacks, 0):
         warn_of_change("Django's run_on_commit or run_and_clear_commit_hooks",
@@ -35,19 +32,14 @@ def _callbacks_of(connection: Any, start: int = 0) -> list[object]:
 @dataclass(eq=False)
 class _Send:
     send: Callable[[], object]
-    raises_outages: bool
     receipt: object = None
 
     def __call__(self) -> None:
         self.receipt = self.send()
 
     def raise_error(self) -> None:
-        if not isinstance(receipt := self.receipt, Future):  # the test mode sends nothing
-            return
-        is_outage = not receipt.done() or isinstance(
-            receipt.exception(), (UnavailableError, BufferFullError))
-        if self.raises_outages or not is_outage:
-            receipt.result()
+        if isinstance(self.receipt, Future):  # the test mode sends nothing
+            self.receipt.result()
 
 
 class _CallbackRunner:

@@ -26,7 +26,6 @@ _options = {name.lower(): value for name, value in getattr(settings, "QUEEN", {}
 _alias: str = _options.pop("database", DEFAULT_DB_ALIAS)
 _is_shared: bool | None = _options.pop("shared_database", None)
 _test_mode: bool | None = _options.pop("test_mode", None)
-_raises_outages: bool = _options.pop("raise_on_outage", False)
 _known = inspect.signature(App).parameters.keys()
 if _unknown := _options.keys() - _known:
     raise ImproperlyConfigured(f"the setting QUEEN has an unknown key: {min(_unknown).upper()} "
@@ -59,7 +58,7 @@ def _follow_django(job: NewJob) -> Iterator[None]:
         if not app._producer.recorder and _shares_database(connection):
             job.connection = connection
         else:
-            job.after_commit = partial(on_commit, connection, _raises_outages)
+            job.after_commit = partial(on_commit, connection)
     yield
 
 

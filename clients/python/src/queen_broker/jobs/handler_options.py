@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from ..base.durations import Backoff, check_retries
-from ..base.options import Mistakes
+from ..base.options import Warnings
 from ..errors import ArgumentError, Retry, StepOverrunError, leaves
 from ..protocol.message import check_priority
 from .batch import Batch
@@ -57,7 +57,7 @@ class HandlerOptions:
     """Whether this is the handler that `notices.route` builds to call failure hooks."""
     at_most_once: bool = False
     """Whether a job that has started never runs again, even after a crash."""
-    mistakes: Mistakes | None = None
+    warnings: Warnings | None = None
     """Receives the warnings about the application's use of the library."""
     decode: Callable[[Any], Any] = dict
     """Converts a task's arguments from JSON to the types of its parameters."""
@@ -82,8 +82,6 @@ class HandlerOptions:
 
     def __post_init__(self) -> None:
         check_priority(self.resume_priority)
-        if not isinstance(self.batch, Batch | None):
-            raise TypeError(f"batch must be a Batch, such as Batch(100), not {self.batch!r}")
         if self.batch and self.at_most_once:
             raise ValueError("a task with at_most_once cannot have a batch, because the jobs of a "
                              "batch that fails run again")
@@ -103,8 +101,8 @@ class HandlerOptions:
 
     def warn(self, text: str) -> None:
         """Logs a warning that names the task. A repeated text is logged only once."""
-        if self.mistakes:
-            self.mistakes.warn(f"in task {self.task}, {text}" if self.task else text)
+        if self.warnings:
+            self.warnings.warn(f"in task {self.task}, {text}" if self.task else text)
 
     def may_retry(self, error: BaseException) -> bool:
         """Whether `retry_on` and `no_retry_on` allow a retry after this error.

@@ -23,7 +23,8 @@ from ..base.arguments import to_json
 from ..base.background import blocking
 from ..base.durations import MAX_WAIT, Backoff, Duration, Time, check_retries, limit
 from ..base.iso import parse_time
-from ..base.options import Mistakes, checked
+from ..base.options import checked
+from ..base.round_trip import require_unchanged
 from ..errors import StepError
 from ..protocol.identity import REPLAY_PREFIX, Resets, idempotency_key
 from ..protocol.message import Call, Id, NewJob
@@ -62,7 +63,7 @@ class ReceivedMessage(NamedTuple):
     value: Any
 
 
-@checked  # reports invalid keyword arguments of the methods to `_mistakes`
+@checked
 @dataclass(eq=False)
 class Job:
     """One delivery of a message.
@@ -170,6 +171,7 @@ class Job:
         if self.batch or self._has_ended:
             raise RuntimeError("call emit on a job that the handler has received, before it ends")
         self._require_no_steps()
+        require_unchanged(f"a message for queue {queue}", payload)
         # Until the first call, `_emitted` is only the class's default, so `vars` does not have it.
         emitted = vars(self).setdefault("_emitted", [])
         if len(emitted) >= MAX_EMITTED:
@@ -232,11 +234,6 @@ class Job:
         output: Output = self._output or vars(self).setdefault(
             "_used_output", Output(self, self._attempt))
         return output
-
-    @property
-    def _mistakes(self) -> Mistakes | None:
-        """The object to which `@checked` reports a method's invalid keyword arguments."""
-        return self._attempt.handler.mistakes if self._attempt else None
 
     @property
     def waits_for(self) -> str | None:

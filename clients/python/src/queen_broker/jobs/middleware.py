@@ -32,7 +32,7 @@ Encode = Callable[[NewJob, bool, str | None], Awaitable[Message]]
 """A function that turns a job from `Job.emit` into a message, inside the hooks around enqueueing.
 
 Its other arguments are whether those hooks may be async, and the queue of the emitting job if that
-queue is encrypted. With that queue, the producer warns if the target queue is not encrypted too,
+queue is encrypted. With that queue, the producer rejects a target queue that is not encrypted,
 because the emitted payload would be readable there.
 """
 

@@ -17,7 +17,7 @@ from urllib.parse import urlencode
 
 from ..base.arguments import to_json
 from ..base.background import complete, result_of
-from ..errors import ArgumentError, Postpone, QueenError, UnknownTask, ValidationError
+from ..errors import ArgumentError, Postpone, QueenError, UnknownTask
 from ..protocol.identity import Resets, first_ids, idempotency_key
 from ..protocol.message import STEPS_LISTING
 from .generators import is_unfinished
@@ -161,7 +161,7 @@ def route(
     # the library, and the option `guess_races`. They are read from its tasks, which carry copies.
     return Handler(lambda job: call(job) if is_async else complete(call(job)), is_async,
                    DEFAULT_TIMEOUT, retries=_RETRIES, backoff=_BACKOFF, is_hook=True,
-                   mistakes=task.mistakes if task else None,
+                   warnings=task.warnings if task else None,
                    guesses_races=all(each.guesses_races for each in tasks.values()))
 
 
@@ -221,7 +221,7 @@ def _to_job(
     # These are the producer's and the broker's id of the job's first message, before any replay.
     chosen_id, origin = first_ids(notice)
     args = {} if name is None else notice["data"]["args"]
-    with suppress(ArgumentError, ValidationError):
+    with suppress(ArgumentError):
         args = task.decode(args) if task else args
     get = notice.get
     has_expired = get("errorType") == "Expired" and get("state") == "dead"

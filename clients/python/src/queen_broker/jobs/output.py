@@ -9,6 +9,7 @@ from time import monotonic, time
 from typing import Any, Protocol
 
 from ..base.arguments import to_json, to_stored
+from ..base.round_trip import require_unchanged
 from ..errors import StepError, describe
 from .steps.states import Attempt
 from .steps.steps import Steps
@@ -56,6 +57,7 @@ class Output:
         if step is None and self._attempt.handler.is_workflow:
             raise StepError("a workflow can write only inside a step, because it replays the rest")
         try:
+            require_unchanged("that value", value)
             text = to_stored(value)
         except Exception as error:
             raise StepError(f"the value of write cannot be stored: {describe(error)}") from None

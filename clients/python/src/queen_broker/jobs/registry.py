@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ..base.options import Mistakes
+from ..base.options import Warnings
 from ..errors import PermanentError, UnknownTask
 from ..protocol.message import check_name, check_priority
 from ..protocol.queues import TASK_QUEUE, Declaration
@@ -143,8 +143,7 @@ class Registry:
     """The declarations of one App. It also rejects or reports those that come too late to apply."""
 
     name: str | None
-    mistakes: Mistakes
-    """Warns of misuses of the library. In strict mode, its `report` raises instead."""
+    warnings: Warnings
     encode: Encode
     """Turns a job that a handler has emitted into a message."""
     stores_logs: bool = False
@@ -163,8 +162,8 @@ class Registry:
     remote_tasks: dict[str, list[tuple[str, Handler]]] = field(default_factory=dict)
     """The tasks that another program runs, by queue. Each is listed under its name and aliases."""
     moves: list[tuple[str, str, str]] = field(default_factory=list)
-    """The tasks with `former_queues`, as (task, former queue, current queue). The client warns if a
-    task has moved from an encrypted queue to one that is not.
+    """The tasks with `former_queues`, as (task, former queue, current queue). The producer rejects
+    a move from an encrypted queue to one that is not.
     """
     modules: dict[str, None] = field(default_factory=dict)
     """The names of the modules whose import has declared something, as an ordered set."""
@@ -230,9 +229,8 @@ class Registry:
 
     def _task_queue(self, queue: str, subject: str) -> Subscription:
         """Returns or creates the subscription to a task queue. `subject` names what is declared."""
-        if self.workers and queue not in self.task_queues:
-            self.mistakes.report(f"{subject} is declared after the worker has started, "
-                                 f"so that worker does not consume its queue {queue}")
+        if queue not in self.task_queues:
+            self.require_no_worker(f"{subject} of the new queue {queue}")
         return self.task_queues.setdefault(queue, Subscription(queue))
 
     def add_hook(
@@ -249,6 +247,9 @@ class Registry:
 
     def add_schedule(self, schedule: Schedule) -> None:
         self.require_no_worker(f"schedule {schedule.name}")
+        if not self.name:
+            raise ValueError(f"schedule {schedule.name} needs an App with a name, which lets "
+                             "workers remove the schedule when it leaves the code")
         self.warn_if_in_use(f"schedule {schedule.name}")
         if (schedule.queue, schedule.name) in self.schedules:
             raise ValueError(f"queue {schedule.queue} already has a schedule named {schedule.name}")
@@ -263,19 +264,12 @@ class Registry:
     def warn_if_in_use(self, subject: str) -> None:
         """Warns of a declaration that only workers apply, if it comes after the App's first job.
 
-        Strict mode does not make this an error, because a worker may still start in this process.
+        This is not an error, because a worker may still start in this process.
         """
         if self.is_in_use:
-            self.mistakes.warn(f"{subject} is declared after the App has begun to handle jobs; "
+            self.warnings.warn(f"{subject} is declared after the App has begun to handle jobs; "
                                "only a worker applies it, so it must be in the code that workers "
                                "run before they start")
-
-    def warn_if_working(self, subject: str) -> None:
-        """Like `require_no_worker`, but only logs a warning."""
-        if self.workers:
-            self.mistakes.warn(f"{subject} is declared after the worker has started, so that "
-                               "worker does not run it")
-        self.note_module()
 
     def warn_of_unused(self) -> None:
         """Warns of declarations that have no effect. A worker calls this when it starts."""
@@ -283,10 +277,10 @@ class Registry:
         consumed = {each.source or each.queue for each in self.subscriptions}
         for name, each in self.queues.items():
             if each.concurrency is not None and name not in consumed:
-                self.mistakes.warn(f"the App has no handler for queue {name}, so its concurrency "
+                self.warnings.warn(f"the App has no handler for queue {name}, so its concurrency "
                                    "has no effect")
         if self.on_failure and not self.task_queues:
-            self.mistakes.warn("the App runs no task, so its failure hook has no effect")
+            self.warnings.warn("the App runs no task, so its failure hook has no effect")
 
     def note_module(self) -> None:
         """Records the module whose import is making the current declaration.

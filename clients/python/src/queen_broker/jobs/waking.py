@@ -10,7 +10,7 @@ from copy import deepcopy
 from typing import Any
 
 from ..base.arguments import Signature, to_json
-from ..errors import ValidationError
+from ..errors import ArgumentError
 from .job import Job
 
 log = logging.getLogger(__name__)
@@ -27,7 +27,7 @@ class Arguments:
         """How many more times the arguments are converted twice, to compare the results."""
 
     def of(self, job: Job) -> dict[str, Any]:
-        """Returns the keyword arguments for the task's function. Raises ValidationError."""
+        """Returns the keyword arguments for the task's function. Raises ArgumentError."""
         given = job.payload["args"]
         if not job.has_steps:  # the job has saved nothing that depends on an earlier conversion
             return self._signature.arguments(given)
@@ -35,13 +35,12 @@ class Arguments:
         copy = deepcopy(given) if self._comparisons > 0 else None
         try:
             arguments = self._signature.arguments(given)
-        except ValidationError as error:
+        except ArgumentError as error:
             # `_raised` has the class names of the errors that the validators have raised.
             cause = f" ({', '.join(dict.fromkeys(error._raised))})" if error._raised else ""
-            raise ValidationError(
+            raise ArgumentError(
                 f"{error}{cause}; the arguments are converted again whenever the job wakes, so "
-                "move any check that depends on the time or on other data into a step, and retry "
-                "the job") from None
+                "move any check that depends on the time or on other data into a step") from None
         if copy is not None:
             self._compare(job, arguments, copy)
         return arguments

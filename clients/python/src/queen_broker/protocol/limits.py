@@ -51,8 +51,6 @@ def to_options(limit: Limit | None, per_key: Limit | None) -> dict[str, object]:
 
 def check_weights(weights: Mapping[str, int]) -> dict[str, int]:
     """Returns a copy."""
-    if not isinstance(weights, Mapping):
-        raise TypeError(f"weights must map keys to integers, not be {weights!r}")
     for key, weight in weights.items():
         if not (isinstance(key, str) and key):
             raise ValueError(f"a key of weights must be a string that is not empty, not {key!r}")

@@ -79,7 +79,7 @@ class Recorder:
         self._entities = RecordedEntities(lambda item: self._add(item, item.get("taskName"), None))
         for schedule in self._registry.schedules.values():
             if error := recurrence_error(schedule.to_timer(schedule.name)):
-                self._registry.mistakes.warn(
+                self._registry.warnings.warn(
                     f"a broker would reject schedule {schedule.name}: {error}")
 
     @property

@@ -10,7 +10,7 @@ import type { ChildCounts, ChildOutcome } from '../../protocol/status.js';
 /** A task with its arguments, for `job.children`, `job.invoke` and `JobHandle.send`. */
 export interface Call<Result = unknown> {
   /**
-   * Returns the call for a child that stores its result or error, even if its task is not tracked.
+   * Returns the call for a child that also stores its error.
    * @internal
    */
   invoked?(): Call<Result>;

@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { ChildFailedError, StepError } from '../../base/errors.js';
 import { MAX_CHARACTERS, MAX_ITEMS, takeBatch } from '../../protocol/request-size.js';
+import { isLost, readResult } from '../../protocol/results.js';
 import type { ChildOutcome } from '../../protocol/status.js';
 import { members, type ChildRow, type StepRequest, type StepResponse } from '../../protocol/steps.js';
 import type { Call } from './api.js';
@@ -86,7 +87,11 @@ export async function* readOutcomes(send: Send, name: string): AsyncIterable<Chi
     const page = await send('read', `/children?name=${encodeURIComponent(name)}&after=${after}&limit=100`);
     if (page.status === 'rejected') throw new StepError(page.error);
     for (const { outcome, index, queue, jobId, result, error } of page.children as ChildRow[]) {
-      yield { index, queue, jobId, state: outcome, result, error: error ?? undefined };
+      const child = { index, queue, jobId, state: outcome, result, error: error ?? undefined };
+      // Only reading a lost result throws, so that the parent can still use the child's state.
+      if (isLost(result))
+        Object.defineProperty(child, 'result', { enumerable: false, get: () => readResult(jobId, result) });
+      yield child;
     }
     after = page.next;
   }

@@ -7,7 +7,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { clearTimeout, setTimeout } from 'node:timers';
 import { isPostpone, StepError, StepOverrunError } from '../../base/errors.js';
-import type { Warn } from '../../base/logger.js';
 import { now } from '../../base/time.js';
 import { isGeneratorFunction, isGeneratorObject, neverRan } from '../generators.js';
 import { Interrupted } from '../job.js';
@@ -31,14 +30,12 @@ export class Functions {
   readonly #replay: Replay;
   readonly #journal: Journal;
   readonly #branches: Branches;
-  readonly #warn: Warn;
 
-  constructor(job: StepJob, replay: Replay, journal: Journal, branches: Branches, warn: Warn) {
+  constructor(job: StepJob, replay: Replay, journal: Journal, branches: Branches) {
     this.#job = job;
     this.#replay = replay;
     this.#journal = journal;
     this.#branches = branches;
-    this.#warn = warn;
   }
 
   /**
@@ -93,8 +90,7 @@ export class Functions {
     try {
       if (step.sort === 'step' && isGeneratorFunction(run)) throw new StepError(neverRan(`step ${step.name}`));
       const value = await scopes.run({ job, step }, tracedStep(job, step, run));
-      if (step.sort === 'step' && isGeneratorObject(value))
-        this.#warn('a step has returned a generator, which nothing runs');
+      if (step.sort === 'step' && isGeneratorObject(value)) throw new StepError(neverRan(`step ${step.name}`));
       output?.endStep(step.name, 'completed');
       return value;
     } catch (cause) {

@@ -104,7 +104,7 @@ export class Steps {
       warnOfGuess && new RaceGuesser((text) => warnOfGuess(job.task ? `in task ${job.task}, ${text}` : text));
     this.replay = new Replay(job, this.#rules, this.#branches, guesser);
     this.#journal = new Journal(job, this.replay);
-    this.functions = new Functions(job, this.replay, this.#journal, this.#branches, handler.warn);
+    this.functions = new Functions(job, this.replay, this.#journal, this.#branches);
     this.#owned = new OwnedChildren(this.#journal, this.replay);
     this.#lifecycle = new Lifecycle(job, handler, log, {
       replay: this.replay,
@@ -187,6 +187,11 @@ export class Steps {
     const outcome = await (ending.status === 'completed' ? this.#releaseUnseen(ending) : this.#failAt(ending, error));
     if (outcome.status === 'completed' || outcome.status === 'dlq') this.#warnOfUnreached();
     return outcome.status === 'completed' && this.#journal.hasMail ? { ...outcome, hasMail: true } : outcome;
+  }
+
+  /** Whether an earlier attempt has stored this operation. */
+  hasStored(name: string): boolean {
+    return this.#journal.hasStored(name);
   }
 
   /** Returns a step's saved value, or else calls `run`, with the step's own retries, and saves its result. */
@@ -316,7 +321,7 @@ export class Steps {
    */
   async invoke(name: string, call: Call, options?: Checked<JoinOptions>): Promise<unknown> {
     const owns = options?.cancelOnTimeout;
-    // `invoked` makes the child store its result. Any value that is not a call is passed on, and rejected there.
+    // `invoked` makes the child store its error. Any value that is not a call is passed on, and rejected there.
     const children = await this.children(name, [call?.invoked?.() ?? call], options, owns);
     for await (const outcome of children.total === 1 ? children.outcomes() : []) {
       // A stored null becomes `undefined`, as it does in the result of a job's handle.

@@ -75,9 +75,9 @@ export class Timers {
    * of the App declares, and the result names the queues whose options none declares.
    */
   async repeat(removes: boolean): Promise<string[]> {
-    const { owner, retentionMs } = this.#app.ownership;
+    const { retentionMs } = this.#app.ownership;
     if (!this.#repeats()) return [];
-    const removeAfterMs = removes && owner ? retentionMs : undefined;
+    const removeAfterMs = removes ? retentionMs : undefined;
     // With this deadline, the request is not resent. A resent one could be the first after an outage, and remove the
     // timers of workers that have had no chance to declare them.
     const { missing, removed = [], staleQueues = [] } = await this.#declare({ removeAfterMs }, { deadline: now() });
@@ -93,7 +93,7 @@ export class Timers {
 
   /** Whether the declaration of timers must be repeated, and ended at the stop. */
   #repeats(): boolean {
-    return this.#canDeclare && (Boolean(this.#declarer.owner) || this.#timers.length > 0);
+    return this.#canDeclare && Boolean(this.#declarer.owner);
   }
 
   #find({ queue, timerKey }: Timer): Operation | undefined {

@@ -26,10 +26,6 @@ export async function readSettings(app: Internals, known: Queue, signal: AbortSi
   if (known.subscription.taskOf && settings.ordering !== 'none' && !declaresOrdering) {
     log.warn(`queue ${queue} is ordered, so each of its partitions runs one job at a time`);
   }
-  // Warn if a task has moved from this encrypted queue to one that is not encrypted.
-  for (const { task, from, to } of settings.encryptionEnabled ? registry.moves : []) {
-    if (from === queue) await producer.checkTarget(from, to, `its task ${task} has moved to`);
-  }
   log.info(`consuming queue ${queue}`);
 }
 

@@ -56,7 +56,7 @@ export async function sendAcks(context: Context, batch: Ack[], retryUntil?: numb
     if (hasStatus(error, 400, 413)) {
       if (batch.length > 1) return sendHalves(batch, (half) => sendAcks(context, half));
       if (first.outcome.result) {
-        // The result may be the cause, so the ack is sent again without it. A completed job becomes a dead letter.
+        // The result may be the cause, so the ack is sent again without it.
         state.log.error(`the result of ${describeJob(first)} was rejected: ${describe(error)}`);
         return sendAcks(context, [{ ...first, outcome: withoutResult(first.outcome, error) }]);
       }

@@ -14,7 +14,7 @@ export async function encodeEmitted(producer: Producer, call: Attempt): Promise<
   for (const job of call.batch ?? [call]) {
     if (!job.emitted || job.failure) continue; // a batch's job that has failed by `job.fail` emits nothing
     job.requireNoSteps(); // a later attempt would skip a saved step, and lose the messages that it has emitted
-    // With a `source`, the producer warns if the target queue is not encrypted too.
+    // With a `source`, the producer rejects a target queue that is not encrypted too.
     const source = job.isEncrypted ? job.queue : undefined;
     for (const emitted of job.emitted.filter(({ item }) => item === undefined)) {
       const id = randomUUID();
@@ -29,9 +29,8 @@ export async function encodeEmitted(producer: Producer, call: Attempt): Promise<
 
 /** Returns the outcome of a job whose handler has returned `result`. Call `encodeEmitted` first. */
 export function completion(job: Attempt, { storesResult }: Handler, result: unknown): Outcome {
-  // Only a tracked job, which has a `jobId`, can store a result. The parent of an invoked job always needs it.
-  const keepsResult = (storesResult && job.jobId !== undefined) || job.isInvoked;
-  const outcome = keepsResult ? completedWith(result) : COMPLETED;
+  // The return value of an untracked task may be an accident, so it never fails its job.
+  const outcome = job.jobId === undefined ? COMPLETED : completedWith(result, !storesResult);
   if (!job.emitted?.length || outcome.status !== 'completed') return outcome;
   return { ...outcome, emits: job.emitted.map(({ item }) => item).join(',') };
 }

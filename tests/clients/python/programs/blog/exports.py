@@ -9,4 +9,4 @@ def export():
     emit("end", n="export")
 
 
-export.schedule(cron="0 0 1 1 1 *")
+export.schedule(cron="0 0 1 1 1 *", timezone="UTC")

@@ -4,6 +4,7 @@ import time
 import unittest
 from contextlib import suppress
 from datetime import timedelta
+from functools import partial
 
 import django
 from django.core import mail
@@ -62,6 +63,15 @@ def commit_with_a_failing_send() -> None:
     emit("end")
 
 
+def schedule_without_a_zone() -> None:
+    from .tasks import query
+    for declare in query.schedule, partial(query.schedules.set, "a"):
+        try:
+            declare(cron="0 9 * * *")
+        except ValueError as error:
+            emit("raised", text=str(error))
+
+
 def two_tests():
     from .tasks import query
 
@@ -79,7 +89,12 @@ def two_tests():
 
 def tasks_framework():
     from .tasks import divide, greet, leave, patient
-    later = greet.using(run_after=timezone.now() + timedelta(hours=1)).enqueue("later")
+    due = timezone.now() + timedelta(hours=1)
+    later = greet.using(
+        run_after=due, priority=-7, queue_name=SETTINGS["queue"] + "-other").enqueue("later")
+    read = greet.get_result(later.id)
+    emit("read", priority=read.task.priority, queue=read.task.queue_name, args=read.args,
+         is_due_as_sent=read.task.run_after == due and len(read.id) < 64)
     with transaction.atomic():
         staged = patient.enqueue()
         staged.refresh()

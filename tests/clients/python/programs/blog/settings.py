@@ -12,7 +12,8 @@ DATABASES = {"default": {
     "NAME": "queen", "USER": "queen", "CONN_MAX_AGE": 0 if "pool" in SETTINGS else None,
     "OPTIONS": {"pool": SETTINGS["pool"]} if "pool" in SETTINGS else {},
 }}
-QUEEN = SETTINGS.get("queen", {})
+QUEEN = {"NAME": SETTINGS["queue"], **SETTINGS.get("queen", {})}
 TASKS = {"default": {"BACKEND": "queen_broker.django.backend.QueenBackend",
-                     "QUEUES": [SETTINGS["queue"]], "OPTIONS": {"retries": 0}}}
+                     "QUEUES": [SETTINGS["queue"], SETTINGS["queue"] + "-other"],
+                     "OPTIONS": {"retries": 0}}}
 TASKS["persistent"] = {**TASKS["default"], "OPTIONS": {"retries": 1, "backoff": (0, 0)}}

@@ -28,7 +28,10 @@ if django.VERSION >= (6,):
 
     def record(task_result: TaskResult, **_: object) -> None:
         connection.cursor().close()
-        emit("finished", task=task_result.task.name, status=task_result.status)
+        emit("finished", task=task_result.task.name, status=task_result.status,
+             priority=task_result.task.priority,
+             is_timed=task_result.enqueued_at <= task_result.finished_at)
+        raise RuntimeError("the error of a receiver does not fail the task")
 
     signals.task_finished.connect(record)
 

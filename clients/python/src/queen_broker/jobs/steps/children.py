@@ -6,13 +6,14 @@ called the *join*. `Children` and `ChildOutcome` are the public results.
 import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from ...base.arguments import to_json
 from ...base.background import blocking
 from ...base.greenlets import running_loop
 from ...errors import ChildFailedError, StepError
 from ...protocol.message import Call
+from ...protocol.results import read_result
 from .failures import rebuild
 from .journal import Journal
 
@@ -31,9 +32,14 @@ class ChildOutcome:
     """None if the queue has been deleted."""
     job_id: str
     state: Literal["completed", "dead", "cancelled", "removed"]
-    result: Any
-    """As JSON."""
+    result: Any = field(repr=False)
+    """As JSON. Reading it raises LostResultError if the child's value could not be stored."""
     error: str | None
+
+    if not TYPE_CHECKING:  # a type checker must still report an unknown name
+        def __getattribute__(self, name: str) -> Any:
+            value = object.__getattribute__(self, name)
+            return read_result(self.job_id, value) if name == "result" else value
 
 
 @dataclass(frozen=True)

@@ -12,6 +12,7 @@ from time import monotonic
 from typing import Any
 
 from ...base.arguments import to_json
+from ...client.queue_checks import QueueChecks
 from ...errors import BrokerError
 from ...jobs.registry import Registry, Schedule
 from ...protocol.queues import load_settings
@@ -48,11 +49,8 @@ class Timers:
         """Whether the worker's token may declare timers. If it may not, they are only set."""
 
     async def start(self) -> None:
-        """Declares and sets the timers, and warns of likely mistakes."""
+        """Declares and sets the timers, and warns of those without an owner."""
         for key, schedule in list(self._schedules.items()):
-            if schedule.cron and not schedule.timezone and (zone := self._registry.local_zone):
-                log.warning("schedule %s runs in UTC, not in %s; give it a timezone",
-                            schedule.name, zone)
             if not await self._is_allowed(schedule):
                 del self._schedules[key]
         # The broker lists the timers of these queues that have no owner, in `unowned`.
@@ -61,7 +59,7 @@ class Timers:
             response = await self._declare(deadline=math.inf, message_ids={}, queues=queues)
         except BrokerError as error:
             response, self._can_declare = {}, error.status != 403
-            if self._registry.name:  # an App without a name never removes old schedules anyway
+            if self._registry.name:  # an App without a name has no schedules
                 log.warning("cannot declare the schedules, so old ones stay: %s", error)
         for queue, name in map(_key, response.get("unowned", ())):
             if name.startswith(KEY_PREFIX) and (queue, name) not in self._schedules:
@@ -76,10 +74,9 @@ class Timers:
         With `removes`, the broker cancels the App's timers that no worker declares any more. This
         then returns the queues whose options no worker of the App declares.
         """
-        owner = self._registry.name
         if not self._repeats():
             return []
-        fields = {"removeAfterMs": self._retention_ms} if removes and owner else {}
+        fields = {"removeAfterMs": self._retention_ms} if removes else {}
         # With a deadline of now, the request is not repeated. If it arrived just after an outage,
         # it would remove the timers that other workers have had no time to declare again.
         response = await self._declare(deadline=monotonic(), message_ids={}, **fields)
@@ -95,7 +92,7 @@ class Timers:
 
     def _repeats(self) -> bool:
         """Whether the broker has a use for further declarations of this App's timers."""
-        return self._can_declare and bool(self._registry.name or self._schedules)
+        return self._can_declare and bool(self._registry.name)
 
     async def _is_allowed(self, schedule: Schedule) -> bool:
         """Whether the worker's token may use the schedule's queue. Warns if it may not."""
@@ -143,7 +140,9 @@ class Timers:
     async def _set(self, schedule: Schedule) -> str:
         """Sets a timer, and returns its message id. An unchanged timer keeps its next due time."""
         # Create a missing queue as it is declared, because the timer would create an ordered one.
-        await load_settings(self._transport, self._registry.queue(schedule.queue))
+        settings = await load_settings(self._transport, self._registry.queue(schedule.queue))
+        checks = QueueChecks(self._registry, lambda: self._transport)
+        await checks.check_encryption(schedule.queue, settings, math.inf)
         timer = _to_timer(schedule)
         try:
             response = await self._transport.request("timers", to_json([timer]), expect="results")

@@ -7,7 +7,6 @@ import asyncio
 import math
 from time import monotonic
 
-from ...client.queue_checks import QueueChecks
 from ...errors import QueenError
 from ...jobs.registry import Registry, Subscription
 from ...protocol.queues import Declaration, QueueSettings, load_settings, subscribe
@@ -29,7 +28,6 @@ class Settings:
     ) -> None:
         self.current = QueueSettings()
         self._transport = transport
-        self._registry = registry
         self._subscription = subscription
         self._queue = subscription.queue
         self._declared = registry.queue(subscription.source or self._queue)
@@ -55,13 +53,9 @@ class Settings:
 
     async def check(self) -> None:
         """Warns of surprising settings."""
-        settings, registry = self.current, self._registry
-        if settings.ordered and self._declared.merged.get("ordering") == "none":
+        if self.current.ordered and self._declared.merged.get("ordering") == "none":
             log.warning("queue %s is ordered, so each of its partitions runs one job at a time",
                         self._queue)
-        # If a task has moved from this queue to another, check that the other is encrypted too.
-        if settings.encrypted:
-            await QueueChecks(registry, lambda: self._transport).check_moves(self._queue)
 
     async def watch(self) -> None:
         """Reads the settings regularly, and warns of changes that may be unexpected."""

@@ -14,6 +14,7 @@ from ...jobs.handler_options import HandlerOptions
 from ...jobs.job import Job
 from ...jobs.tracing import in_trace_of
 from ...protocol.queues import TASK_BACKOFF
+from ...protocol.results import lost_result
 from ..common.delivery import Delivery
 from ..common.logs import worker_logger
 
@@ -42,6 +43,8 @@ class Outcome(TypedDict, total=False):
     """The retry limit that replaces the queue's for this failure."""
     result: str
     """The job's result as JSON. A failed job that a parent has invoked has its error here."""
+    may_lose_result: bool
+    """Whether the job completes even if its result cannot be stored."""
     wait: tuple[str, dict[str, Any]]
     """For a suspended job: the name of its wait, and the write that replaces its ack."""
     has_mail: bool
@@ -84,9 +87,14 @@ def postponed(job: Delivery, seconds: float) -> Outcome:
 def without_result(job: Job, outcome: Outcome, error: Exception) -> Outcome:
     """Returns the outcome to use if a job's result cannot be stored.
 
-    A failure only loses its result. A completed job becomes a dead letter, because it has done its
-    work, and a retry would repeat that.
+    A failure only loses its result. So does the job of an untracked task, whose return value may
+    be an accident. Any other completed job becomes a dead letter, because it has done its work, and
+    a retry would repeat that.
     """
+    if outcome.get("may_lose_result"):
+        outcome = outcome.copy()
+        outcome["result"], outcome["may_lose_result"] = lost_result(error), False
+        return outcome
     if outcome["status"] != "completed":
         outcome = outcome.copy()
         del outcome["result"]

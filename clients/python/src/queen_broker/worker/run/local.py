@@ -157,5 +157,5 @@ async def local_runner(
 async def _call(registry: Registry, hook: Callable[[], Any]) -> None:
     """Calls a start or stop hook, and warns if it returns a generator."""
     if is_unfinished(await call_hook(hook)):
-        registry.mistakes.warn("a start or stop hook has returned a generator, which nothing runs; "
+        registry.warnings.warn("a start or stop hook has returned a generator, which nothing runs; "
                                "declare one hook for the start and one for the stop, without yield")

@@ -20,16 +20,18 @@ Emits = dict[Job, list[str]]
 def returned(job: Job, handler: Handler, result: object, emits: Emits) -> Outcome:
     """Returns the outcome of a job whose handler has returned.
 
-    The job has completed, unless it has begun to wait or its result cannot be stored.
+    The job has completed, unless it has begun to wait or its tracked task's result is invalid.
     """
     if job._attempt and (suspension := job._attempt.suspension):
         return {"status": "suspended", "wait": suspension}
     outcome = COMPLETED
-    if result is not None and _keeps_result(job, handler):
+    if result is not None and job.job_id:
+        outcome = {"status": "completed", "may_lose_result": not handler.stores_result}
         try:
-            outcome = {"status": "completed", "result": to_stored(result)}
+            outcome["result"] = to_stored(result)
         except Exception as error:
-            return without_result(job, COMPLETED, error)
+            if (outcome := without_result(job, outcome, error))["status"] != "completed":
+                return outcome
     # The job may have unread messages, for which the worker checks after its ack. The outcome is
     # copied, here and below, because all jobs share COMPLETED.
     if job._steps and job._steps.journal.has_mail:
@@ -113,8 +115,3 @@ async def encode_emitted(call: Job, emits: Emits, hooks: RunHooks, is_async: boo
                 if message.id != own_id:
                     raise TypeError("a hook cannot give an id to an emitted message")
                 encoded.append(message.json)
-
-
-def _keeps_result(job: Job, handler: Handler) -> bool:
-    """Only a tracked job has a place for its result. A parent always gets that of its child."""
-    return bool(job.job_id) and (handler.stores_result or job._is_invoked)
