@@ -67,7 +67,8 @@ CHILDREN = {"python": """
     const count = app.task('count', { queue, track: true }, ({ n }) => n || { ids: new Set([1]) });
     const plain = app.task('plain', { queue }, ({ n }) => n);
     app.workflow('total', { queue }, async (_, job) => {
-      const done = await job.children('parts', [count.call({ n: 0 }), ...[1, 2].map((n) => plain.call({ n }))]);
+      const calls = [count, plain, plain].map((task, n) => task.call({ n }));
+      const done = await job.children('parts', calls);
       return Array.fromAsync(done.outcomes(), (child) => {
         try {
           return child.result;
@@ -95,9 +96,10 @@ SENDING = {"python": """
 """, "typescript": """
     app.task('send', { queue, track: true }, (_, job) => {
       const [handle, value] = [app.job(queue, job.jobId), [{ at: new Date() }]];
-      const calls = [() => app.push(queue, value), () => job.emit(queue, value), () => job.write(value),
-        () => handle.signal('go', value), () => handle.send('topic', value)];
-      return Promise.all(calls.map((call) => Promise.try(call).then(() => null, (error) => error.message)));
+      const errorOf = (call) => Promise.try(call).then(() => null, (error) => error.message);
+      return Promise.all([
+        () => app.push(queue, value), () => job.emit(queue, value), () => job.write(value),
+        () => handle.signal('go', value), () => handle.send('topic', value)].map(errorOf));
     });
 """}
 MISTAKEN_WORKFLOW = {"python": """

@@ -2,7 +2,6 @@
 import asyncio
 import io
 import re
-import unittest
 from contextlib import redirect_stderr
 from dataclasses import dataclass
 from datetime import date, datetime, timedelta, timezone
