@@ -1,12 +1,11 @@
 import { App } from 'queen-broker';
 
 const app = new App();
-app.queue('orders', { maxDeliveries: 10 });
 
-app.consumer('orders', { group: 'billing', retries: 9 }, (job) => {
+app.consumer('orders', { group: 'billing' }, (job) => {
   console.log('billing:', job.partition, job.payload.event);
 });
-app.consumer('orders', { group: 'mail', retries: 9 }, (job) => {
+app.consumer('orders', { group: 'mail' }, (job) => {
   console.log('mail:', job.partition, job.payload.event);
 });
 

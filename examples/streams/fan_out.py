@@ -4,15 +4,14 @@ from queen_broker import App, Job
 
 logging.basicConfig(level=logging.INFO)
 app = App()
-app.queue("orders", max_deliveries=10)
 
 
-@app.consumer("orders", group="billing", retries=9)
+@app.consumer("orders", group="billing")
 def bill(job: Job) -> None:
     logging.info("billing: %s %s", job.partition, job.payload["event"])
 
 
-@app.consumer("orders", group="mail", retries=9)
+@app.consumer("orders", group="mail")
 def notify(job: Job) -> None:
     logging.info("mail: %s %s", job.partition, job.payload["event"])
 

@@ -4,13 +4,12 @@ import psycopg
 from queen_broker import App, Batch, Job
 
 app = App()
-app.queue("orders", max_deliveries=10)
 with psycopg.connect(os.environ["DATABASE_URL"]) as db:
     db.execute("CREATE TABLE IF NOT EXISTS order_events "
                "(partition text, id text, event text, PRIMARY KEY (partition, id))")
 
 
-@app.consumer("orders", group="db", retries=9, batch=Batch(500, wait="1s"))
+@app.consumer("orders", group="db", batch=Batch(500, wait="1s"))
 def store(jobs: list[Job]) -> None:
     with psycopg.connect(os.environ["DATABASE_URL"]) as db:
         db.cursor().executemany(

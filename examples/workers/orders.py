@@ -4,7 +4,7 @@ from queen_broker import App, Job
 app = App(name="orders")
 
 
-@app.consumer("orders", group="billing", retries=9)
+@app.consumer("orders", group="billing")
 def bill(job: Job) -> None:
     print("billing:", job.partition, job.payload["event"])
 

@@ -45,10 +45,6 @@ class Side:
     def has_finished(self):
         return not any(map(self.test.counts(queue=self.queue).get, ("waiting", "running")))
 
-    def has_only_postponed_jobs(self):
-        counts = self.test.counts(queue=self.queue)
-        return not (counts["ready"] or counts["running"])
-
     def postponed_ticks(self, is_ordered):
         """The longest time for which the worker has postponed one job, or one ordered partition."""
         delays = Counter()
@@ -81,13 +77,6 @@ class Oracle(StreamScenario):
         crash[1].update(failsTimes=RETRIES, key=crash[0]["key"])
         return jobs
 
-    def leave_a_delivery_for_the_crash(self, jobs):
-        """A crash beside a cumulative job's last delivery kills it under any handler."""
-        crash = next(job for job in jobs if "crash" in job)
-        for job in jobs:
-            if job["key"] != crash["key"] and job["failsTimes"] == RETRIES:
-                job["failsTimes"] -= 1
-
     def cut_off_the_broker(self, sides, jobs):
         for side in sides:
             side.push(jobs)
@@ -101,18 +90,10 @@ class Oracle(StreamScenario):
             side.worker.open("go")
             side.proxy.is_down = False
 
-    def add_good_jobs(self, sides, jobs):
-        """Without further successes, each bad job after the fifth would take 20 s to die."""
-        added = [{"n": n, "key": f"late{n}", "failsTimes": 0}
-                 for n in range(len(jobs), len(jobs) + 10)]
-        jobs += added
-        for side in sides:
-            side.push(added)
-
     def check_delays(self, postponed_ticks):
         """Counts the ticks without a call, from a job's end alone to its end in a batch.
 
-        A run of bad jobs looks like an outage, so the worker may postpone their last retries.
+        A run of bad jobs looks like an outage, so the worker may postpone calls for their slots.
         """
         most = WAIT_TICKS + SPARE_TICKS + postponed_ticks
         ended, waiting, ticks, is_idle = set(), {}, Counter(), False
@@ -138,7 +119,7 @@ class Oracle(StreamScenario):
             numbers, parts = {n for n, *_ in call}, set()
             for later in calls[index + 1:]:
                 if later < call:
-                    parts.add(frozenset(later))  # a spared call is repeated
+                    parts.add(frozenset(later))  # a postponed job may repeat a call
                 elif any(n in numbers or attempt > failed + 1 for n, failed, attempt in later):
                     break  # another delivery, or one for which the worker releases all others
             self.assertLessEqual(1 + len(parts), 2 * len(call))
@@ -148,8 +129,6 @@ class Oracle(StreamScenario):
     def check_mode(self, mode):
         rng = random.Random(f"{self.seed} {mode}")
         jobs, is_ordered = self.draw(rng), mode != "unordered"
-        if mode == "cumulative":
-            self.leave_a_delivery_for_the_crash(jobs)
         limits = {"size": rng.choice([16, 24, 50]), "waitMs": WAIT_TICKS * TICK_MS}
         alone, batch = sides = Side(self, "alone", mode), Side(self, "batch", mode, batch=limits)
         self.cut_off_the_broker(sides, jobs[:EARLY_JOBS])
@@ -164,8 +143,6 @@ class Oracle(StreamScenario):
                 side.keep_running()
             if not next(asks_the_broker):
                 return False
-            if not batch.has_finished() and batch.has_only_postponed_jobs():
-                self.add_good_jobs(sides, jobs)
             return batch.has_finished() and alone.has_finished()
 
         eventually(have_finished, costly=True)

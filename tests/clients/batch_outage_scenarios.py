@@ -6,11 +6,12 @@ from batch_scenarios import BatchScenario
 from harness.manual import printed
 from harness.modules import ModuleScenario
 from harness.scenario import LANGUAGE, WORK, steps
-from harness.streams import MODES
+from harness.streams import AT_ONCE, MODES
 from support.broker import reserve_port
 from support.waiting import eventually
 
-ONE_RETRY = {"retries": 1, "backoffMs": [2000, 2000]}
+# The first retry shows that the calls have failed for over a second.
+PERSISTENT = {"retries": 1000, "backoffMs": [1500, 1500]}
 
 
 class Outages(BatchScenario):
@@ -19,54 +20,42 @@ class Outages(BatchScenario):
             {"queue": self.queue, "partition": f"p{n % partitions}", "payload": {"n": n, **fields}}
             for n in range(count)]})
 
-    def wait_for_postponement(self, proxy, count=1):
-        eventually(lambda: sum("delayMs" in ack for ack in self.acks(proxy, "postponed")) >= count)
+    def wait_for_postponement(self, proxy):
+        eventually(lambda: any("delayMs" in ack for ack in self.acks(proxy, "postponed")))
 
-    def check_mode(self, mode, most_dead, retries=ONE_RETRY, **limits):
-        proxy = self.proxy()
-        self.create_queue(**MODES[mode], **limits)
-        self.push_spread(60, partitions=30, failUntil="up")
-        worker = self.consume(via=proxy, batch={"size": 10}, **retries)
-        self.wait_for_postponement(proxy, 25)
-        worker.open("up")
+    def wait_for_retry(self) -> None:
+        self.events.until(lambda: any(any(each["failures"]) for each in self.events.find("batch")))
+
+    def check_mode(self, mode, **limits):
+        self.create_queue(**MODES[mode], retryLimit=1, **limits)
+        self.push_spread(20, partitions=10, failUntil="up")
+        self.consume(batch={"size": 10}, **AT_ONCE)
         self.wait_for_group()
-        dead = set(self.dead())
-        self.assertLessEqual(len(dead), most_dead)
-        ends = [each["n"] for each in self.events.wait("end", 60 - len(dead))]
-        self.assertCountEqual(ends, set(range(60)) - dead)
-        logged = [each for each in self.events.find("log") if "dead letter" in each["text"]]
-        self.assertEqual(len(logged), len(dead))
-        for n in set(range(30)) - dead if mode != "unordered" else ():
-            self.assertLess(ends.index(n), ends.index(n + 30))
+        self.assertCountEqual(self.dead(), range(20))
+        self.assertEqual({n for each in self.events.find("batch") for n in each["failures"]},
+                         {0, 1})
+        self.events.until(
+            lambda: sum("dead letter" in each["text"] for each in self.events.find("log")) == 20)
 
-    def test_at_most_one_job_of_a_cumulative_queue_dies(self):
-        self.check_mode("cumulative", 1)
+    def test_the_jobs_of_a_cumulative_queue_die_after_their_last_retry(self):
+        self.check_mode("cumulative")
 
-    def test_so_it_is_if_the_last_retry_is_also_the_last_delivery(self):
-        self.check_mode("cumulative", 1, {"backoffMs": [2000, 2000]}, retryLimit=1, maxDeliveries=2)
+    def test_so_they_do_if_that_is_also_the_last_delivery(self):
+        self.check_mode("cumulative", maxDeliveries=2)
 
-    def test_at_most_one_job_with_individual_acks_dies(self):
-        self.check_mode("individual", 1)
+    def test_so_do_jobs_with_individual_acks(self):
+        self.check_mode("individual")
 
-    def test_no_unordered_job_dies(self):
-        self.check_mode("unordered", 0)
-
-    def test_permanent_errors_are_not_spared(self):
-        proxy = self.proxy()
-        self.create_queue()
-        self.push_spread(30, partitions=1, failUntil="up")
-        self.consume(via=proxy, batch={"size": 50}, **ONE_RETRY)
-        self.wait_for_postponement(proxy)
-        self.broker.push(self.queue, steps(range(30, 70), permanent=True))
-        eventually(lambda: set(self.dead()) == set(range(30, 70)), costly=True)
+    def test_so_do_unordered_jobs(self):
+        self.check_mode("unordered")
 
     def hang_half_of_the_slots(self, proxy, **work):
         """Returns when the handler has failed for over a second, and two calls hang."""
         self.create_queue()
         self.enqueue(*[("many", {"n": n, "failUntil": "up"}) for n in range(16)])
         worker = self.worker(4, work, via=proxy, tasks=[self.queue],
-                             declare={"many": self.task(8, **ONE_RETRY)})
-        self.wait_for_postponement(proxy)
+                             declare={"many": self.task(8, **PERSISTENT)})
+        self.wait_for_retry()
         self.enqueue(*[("many", {"n": n, "gate": "up"}) for n in range(100, 132)])
         self.events.until(lambda: len(self.hanging_calls()) >= 2)
         return worker
@@ -97,8 +86,8 @@ class Outages(BatchScenario):
         proxy = self.proxy()
         self.create_queue()
         self.push_spread(16, partitions=1, failUntil="up")
-        self.consume(4, proxy, batch={"size": 8}, **ONE_RETRY)
-        self.wait_for_postponement(proxy)
+        self.consume(4, proxy, batch={"size": 8}, **PERSISTENT)
+        self.wait_for_retry()
         self.broker.push(self.queue, steps(range(100, 132), gate="up"), "p0")
         self.events.until(lambda: len(self.hanging_calls()) >= 2)
         self.broker.push(self.queue, steps([200]), "p0")

@@ -180,26 +180,36 @@ class Expiry(BatchScenario):
 class LostLeases(BatchScenario):
     def check_losses(self, losses, size):
         """No call ends, so all of them run at once."""
-        for mode, options in MODES.items():
+        modes = {mode: MODES[mode] for mode in ("unordered", "individual")}
+        for mode, options in modes.items():
             self.broker.configure(self.queue + mode, **{"ordering": "none", **options})
             for partition in "ab":
                 self.broker.push(self.queue + mode, steps([mode] * size, gate="never"), partition)
-        for _, mode, partition in itertools.product(range(losses), MODES, "ab"):
+        for _, mode, partition in itertools.product(range(losses), modes, "ab"):
             pop = f"pop/queue/{self.escaped_queue}{mode}/partition/{partition}"
             eventually(lambda: self.broker.call(f"{pop}?batch=32&leaseSeconds=1").get("messages"),
                        costly=True)
         self.worker(consumers=[{"queue": self.queue + mode, "batch": {"size": 24}}
-                               for mode in MODES])
-        self.assertCountEqual(self.calls(6), [[mode] * size for mode in MODES] * 2)
-        for mode in MODES:
+                               for mode in modes])
+        self.assertCountEqual(self.calls(4), [[mode] * size for mode in modes] * 2)
+        for mode in modes:
             self.broker.push(self.queue + mode, steps(["new"]), "c")
-        self.events.wait("end", 3, n="new")
+        self.events.wait("end", 2, n="new")
 
     def test_one_halves_the_batches_and_blocks_nothing(self):
         self.check_losses(1, 12)
 
     def test_a_second_halves_them_again_and_blocks_nothing(self):
         self.check_losses(2, 6)
+
+    def test_a_cumulative_lease_returns_one_message_at_a_time_even_without_a_limit(self) -> None:
+        self.create_queue(**MODES["cumulative"], maxDeliveries=0)
+        self.broker.push(self.queue, steps(range(3)))
+        self.broker.call(f"pop/queue/{self.escaped_queue}?batch=3&consumerGroup=g")
+        self.expire_leases()
+        self.broker.push(self.queue, steps(range(3, 6)))
+        self.consume(batch={"size": 24})
+        self.assertEqual(self.calls(4), [[0], [1], [2], [3, 4, 5]])
 
 
 class Tasks(BatchScenario):
@@ -282,7 +292,7 @@ class Failures(BatchScenario):
                                for mode in ("cumulative", "unordered")])
         self.assertEqual(list(map(len, self.calls(8))), [1] * 8)
 
-    def test_a_delivery_is_kept_for_a_crash_unless_an_attempt_would_repeat(self):
+    def test_failures_leave_a_delivery_for_a_crash(self):
         workers = {}
         for mode, options in MODES.items():
             self.broker.configure(queue := self.queue + mode, retryLimit=2, maxDeliveries=3,
@@ -299,7 +309,7 @@ class Failures(BatchScenario):
 
         for mode, worker in workers.items():
             self.assertEqual(eventually(lambda mode=mode: fate(mode), costly=True),
-                             "dead" if mode == "cumulative" else "delivered", mode)
+                             "delivered", mode)
             calls = self.events.wait("batch", 3, pid=worker.pid)
             self.assertEqual([each["attempts"] for each in calls], [[1], [2], [3]])
 
@@ -317,12 +327,11 @@ class Failures(BatchScenario):
         self.assertLess(len(proxy.bodies("transaction")), 16)
 
 
-@slow
 class Crashes(BatchScenario):
-    """The queue has no delivery limit, so the job that crashes returns for ever."""
+    """Without a delivery limit, the job that crashes returns for ever, but alone."""
 
     def check_mode(self, mode):
-        self.create_queue(**MODES[mode], leaseTime=2)
+        self.create_queue(**MODES[mode], maxDeliveries=0)
         self.broker.push(self.queue, [{"n": n, "crash": n == 7} for n in range(20)], "a")
         self.broker.push(self.queue, steps(range(20, 40)), "b")
         left = 1 if mode == "unordered" else 13
@@ -331,6 +340,7 @@ class Crashes(BatchScenario):
             counts = self.counts()
             if counts["waiting"] + counts["running"] == left and counts["running"] == 1:
                 return self.assertEqual(self.calls()[-1], [7])
+            self.expire_leases()
         self.fail(f"the job is not alone in its lease: {counts} after {self.calls()}")
 
     def test_cumulative(self):

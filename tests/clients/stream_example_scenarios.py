@@ -42,7 +42,6 @@ class Examples(StreamScenario):
         self.assertEqual(self.output_of("replay"), "retried: 0\nlag: 2\n")
         self.output_of("sink")
         self.broker.sql("do $$ begin assert (select count(*) from order_events) = 2; end $$")
-        self.assertEqual(self.broker.options("orders")["maxDeliveries"], 10)
         self.broker.call("push", {"items": [
             {"queue": "orders", "partition": name, "transactionId": "1", "payload": {"event": "x"}}
             for name in ("order-8", "order-9")]})

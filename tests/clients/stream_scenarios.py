@@ -42,6 +42,91 @@ class Retries(StreamScenario):
         self.assertEqual(list(self.dead()), [2])
         self.assertEqual(self.broker.options(self.queue)["retryLimit"], 3)
 
+    def check_attempts(self, count: int, **options: Any) -> None:
+        """Only the last attempt is logged as such."""
+        self.broker.configure(self.queue, retryDelay=0, **options)
+        self.broker.push(self.queue, [{"n": 0, "failUntil": "never"}, {"n": 1}])
+        self.consume()
+        self.events.wait("end", n=1)
+        self.assertEqual([each["attempt"] for each in self.events.find("start", n=0)],
+                         list(range(1, count + 1)))
+        self.assertEqual(list(self.dead()), [0])
+        [last] = [each for each in self.events.find("log") if "dead letter" in each["text"]]
+        self.assertIn(f"attempt {count} ", last["text"])
+
+    def test_a_consumer_has_nine_retries(self) -> None:
+        self.check_attempts(10)
+
+    def test_the_retry_limit_of_its_queue_replaces_them(self) -> None:
+        self.check_attempts(1, retryLimit=0)
+
+    def test_they_stay_within_the_deliveries_of_its_queue(self) -> None:
+        self.check_attempts(6, maxDeliveries=6)
+
+    def test_messages_that_expire_within_an_hour_keep_three(self) -> None:
+        self.check_attempts(4, ttl=3600)
+
+    def test_the_test_mode_has_nine_unless_the_queue_sets_them(self) -> None:
+        driver = self.driver(capture=True, queues={self.output: {"retryLimit": 1}},
+                             consumers=[{"queue": self.queue}, {"queue": self.output}])
+        driver.send([{"queue": each, "payload": {"n": 0, "failUntil": "never"}}
+                     for each in (self.queue, self.output)])
+        driver.capture("run")
+        self.assertEqual([len(self.events.find("start", queue=each))
+                          for each in (self.queue, self.output)], [10, 2])
+
+    def test_a_queue_that_was_missing_has_both_defaults(self) -> None:
+        proxy = self.proxy()
+        self.consume(via=proxy)
+        self.assertIn("maxDeliveries=10", eventually(
+            lambda: [each for each in proxy.paths if "/pop/" in each])[0])
+        self.broker.push(self.queue, steps([0], failsTimes=1))
+        self.assertEqual(eventually(lambda: self.acks(proxy, "failed"))[0]["retryLimit"], 9)
+
+    def test_a_pop_that_is_sent_with_an_ack_has_the_delivery_limit(self) -> None:
+        proxy = self.proxy()
+        self.create_queue(maxRunning=1)
+        self.broker.push(self.queue, steps(range(3)))
+        self.consume(1, proxy)
+        self.events.wait("end", 3)
+        self.assertEqual({body["next"]["maxDeliveries"] for body in proxy.bodies("ack")
+                          if body.get("next")}, {10})
+
+    def test_only_the_message_that_crashes_ten_workers_becomes_a_dead_letter(self) -> None:
+        self.broker.push(self.queue, [{"n": 0, "crash": True}, {"n": 1}], "a")
+        self.broker.push(self.queue, [{"n": 2, "takesMs": 300}], "b")
+        for _ in range(10):
+            self.assertEqual(self.consume().exit_status(), 70)
+            self.expire_leases()
+        self.consume()
+        self.wait_for_group()
+        self.assertEqual({n: each["errorType"] for n, each in self.dead().items()},
+                         {0: "MaxDeliveriesReached"})
+
+
+class StoredErrors(StreamScenario):
+    ERROR = ("404 for 'https://ada:s3cret@maps/geocode?key=s3cret', amqp://ada:s3cret@mq/jobs and "
+             "url: /v1/geocode?key=s3cret (refused)")
+    STORED = "404 for 'https://maps/geocode', amqp://mq/jobs and url: /v1/geocode (refused)"
+
+    def test_a_dead_letter_has_no_user_password_or_query_of_a_url(self) -> None:
+        self.broker.push(self.queue, [{"n": 0, "failures": 1, "error": self.ERROR},
+                                      {"n": 1, "failures": 1, "error": self.ERROR * 100}])
+        self.consume(retries=0)
+        self.wait_for_group()
+        for n in 0, 1:
+            self.assertIn(self.STORED, self.dead()[n]["errorMessage"])
+            self.assertNotIn("ada:", self.dead()[n]["errorMessage"])
+            self.assertNotIn("key=", self.dead()[n]["errorMessage"])
+
+    def test_nor_has_one_of_the_test_mode(self) -> None:
+        driver = self.driver(capture=True, consumers=[{"queue": self.queue, "group": "g"}])
+        driver.send([{"queue": self.queue, "payload": {"n": 0, "failures": 10,
+                                                       "error": self.ERROR}}])
+        driver.capture("run")
+        [letter] = driver.call(queueObject=self.queue, group="g", method="deadLetters")["value"]
+        self.assertIn(self.STORED, letter["error"])
+
 
 class Groups(StreamScenario):
     def test_a_new_group_begins_at_its_start(self):

@@ -358,7 +358,8 @@ class Capture {
 
   #settingsOf(queue: string) {
     const declaration = this.#app.registry.declarationOf(queue);
-    const implicit = queue.endsWith('$failures') ? TASK_QUEUE : IMPLICIT_QUEUE;
+    const stream = { ...IMPLICIT_QUEUE, retryLimit: TASK_QUEUE.retryLimit, consumerLimits: undefined };
+    const implicit = queue.endsWith('$failures') ? TASK_QUEUE : stream;
     return { ...implicit, ...declaration?.defaults, ...declaration?.options };
   }
 

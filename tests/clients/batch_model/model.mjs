@@ -14,8 +14,8 @@ import { Turns } from '../dist/worker/schedule/turns.js';
 
 const [REQUEST, END] = [0.02, 4000]; // seconds
 const DEFAULTS = {
-  ...{ jobs: [], steady: [], partitions: 0, down: 0, flaps: [0, Infinity], failure: 0.005, success: 0.005 },
-  ...{ retries: 3, backoff: 5, size: 100, wait: 0, slots: 10, drain: false },
+  ...{ jobs: [], steady: [], partitions: 0, down: 0, failure: 0.005, success: 0.005 },
+  ...{ retries: 9, backoff: 5, size: 100, wait: 0, slots: 10, drain: false },
 };
 const ERROR = new Error('the call has failed');
 
@@ -48,7 +48,7 @@ const clock = {
 
 class Broker {
   jobs = [];
-  open = { good: 0, bad: 0, free: 0, mail: 0 };
+  open = { good: 0, bad: 0, mail: 0 };
   #partitions = new Map();
   #due = [];
   #ready = [];
@@ -143,10 +143,9 @@ class Worker {
   }
 
   run(_subscription, call, handler, done) {
-    const { down, flaps, failure, success } = this.options;
+    const { down, failure, success } = this.options;
     const kinds = new Set((call.batch ?? [call]).map(({ offset }) => this.broker.jobs[offset].kind));
-    const isDown = clock.now < down && clock.now % flaps[1] < flaps[1] - flaps[0];
-    const fails = kinds.has('bad') || (kinds.has('good') && isDown);
+    const fails = kinds.has('bad') || (kinds.has('good') && clock.now < down);
     this.failedCalls += Number(fails);
     const outcome = fails ? outcomeOf(ERROR, handler, call.failures) : { status: 'completed' };
     setTimeout(() => done(outcome), 1000 * (fails ? failure : success));

@@ -13,8 +13,8 @@ from pathlib import Path
 from types import SimpleNamespace
 
 REQUEST, END = 0.02, 4000  # seconds
-DEFAULTS = {"jobs": [], "steady": [], "shuffled": False, "partitions": 0, "down": 0, "flaps": None,
-            "retries": 3, "backoff": 5, "size": 100, "wait": 0, "slots": 10, "drain": False,
+DEFAULTS = {"jobs": [], "steady": [], "shuffled": False, "partitions": 0, "down": 0,
+            "retries": 9, "backoff": 5, "size": 100, "wait": 0, "slots": 10, "drain": False,
             "failure": 0.005, "success": 0.005}
 
 
@@ -133,7 +133,7 @@ class Worker:
 
     def start(self, call, owner):
         kinds = {self._broker.jobs[job.offset].kind for job in call.job.batch or [call.job]}
-        fails = "bad" in kinds or "good" in kinds and self._is_down()
+        fails = "bad" in kinds or "good" in kinds and clock.now < self._case.down
         self.failed_calls += fails
         call.started_at = clock.now
         clock.call_later(self._case.failure if fails else self._case.success,
@@ -155,10 +155,6 @@ class Worker:
         self.pending -= 1
         self._broker.ack(job.offset, outcome)
 
-    def _is_down(self):
-        up, period = self._case.flaps or (0, math.inf)
-        return clock.now < self._case.down and clock.now % period < period - up
-
     def _poll(self):
         from queen_broker.worker.fetch.demand import demand
 
@@ -178,7 +174,8 @@ class Worker:
         messages = {job.offset: to_message(job) for jobs in popped for job in jobs}
         lease = SimpleNamespace(
             granted_at=clock.now, stale_at=math.inf, mean_bytes=200, is_limited=False, live=True,
-            superseded=(), original=lambda _, offset: messages[offset])
+            partitions={jobs[0].partition for jobs in popped},
+            original=lambda _, offset: messages[offset])
         sequences = [[Delivery("q", messages[job.offset], lease, self._settings)
                       for job in reversed(jobs)] for jobs in popped]
         self._pool.batches.note_pop(sequences, demand)

@@ -43,6 +43,15 @@ class StreamScenario(Scenario):
         eventually(lambda: not any(map(self.counts(group, queue).get, ("waiting", "running"))),
                    costly=True)
 
+    def expire_leases(self) -> None:
+        """Saves the wait for the leases of a worker that has crashed."""
+        own = ("partition_id in (select p.id from queen.log_partitions p join queen.queues q "
+               f"on q.id = p.queue_id where q.name = $name${self.queue}$name$)")
+        self.broker.sql(
+            f"update queen.log_runs set visible_at = now() where state = 'leased' and {own}; "
+            "update queen.log_consumers set lease_expires_at = now() "
+            f"where lease_expires_at > now() and {own}")
+
     def dead(self):
         return {each["data"]["n"]: each for each in self.broker.dead_letters(self.queue)}
 

@@ -74,6 +74,11 @@ class StepValues(unittest.TestCase):
             with self.assertRaisesRegex(JobFailedError, f"has no {name}; catch the error inside"):
                 self.caught(error, read)
 
+    def test_any_error_loses_the_credentials_of_its_urls(self) -> None:
+        error = OSError(2, "cannot open amqp://me:secret@mq/", "https://pay/a?key=secret")
+        self.assertEqual(self.caught(error, lambda it: it.filename), "https://pay/a")
+        self.assertNotIn("secret", str(self.jobs.enqueued[0].steps))
+
     def test_an_error_of_botocore_keeps_its_status_and_its_code(self) -> None:
         error = botocore.exceptions.ClientError({"Error": {"Code": "Gone"}, "ResponseMetadata": {
             "HTTPStatusCode": 404, "HTTPHeaders": {"cookie": "secret"}}}, "GetObject")

@@ -26,6 +26,7 @@ function caught(options, read) {
   const response = new Response(null, { status: 402, headers });
   const error = Object.assign(new HttpError('402 for https://me:secret@pay/?key=secret'), {
     config: { headers },
+    url: 'https://pay/?key=secret',
     response,
   });
   return run(options, async (_, job) => {

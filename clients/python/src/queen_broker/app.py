@@ -349,7 +349,8 @@ class App(_Parts):
     ) -> Any:
         """Declares a handler for every message of a queue. Each `group` receives all messages.
 
-        timeout, retries: As for a task.
+        timeout: As for a task.
+        retries: The default is 9, unless the queue sets a limit.
         backoff: The default is the queue's retry delay or, if it has none, from 5 s to an hour.
         start: Where a new group begins: "all", "new" or a time.
         batch: The handler takes a list of jobs.

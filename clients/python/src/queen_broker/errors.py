@@ -1,4 +1,5 @@
 """The errors that the library raises, and those that a handler can raise."""
+import re
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any
@@ -6,6 +7,9 @@ from typing import Any
 from .base.durations import MAX_DELAY, Duration, retry_after, seconds
 
 _THROTTLED_DELAY = 10  # seconds; a guess. The TypeScript library has the same value.
+# Its groups turn "https://user:secret@host/path?token=1" into "https://host/path". urllib3 writes
+# only "url: /path?token=1".
+_URL = re.compile(r"(://|url: (?=/))(?:[^\s/?]*@)?([^\s?'\"]*)(?:\?[^\s'\"]*)?")
 
 
 class QueenError(Exception):
@@ -249,10 +253,15 @@ def drop_tracebacks(error: BaseException | None) -> None:
         BaseException.with_traceback(each, None)
 
 
+def without_credentials(text: str) -> str:
+    """Removes the user, password and query from each URL in the text of an error."""
+    return _URL.sub(r"\1\2", text)
+
+
 def describe(error: BaseException, default: str | None = None) -> str:
     """Returns a one-line description. A timeout has no message of its own."""
     default = type(error).__name__ if default is None else default
     try:
-        return str(error) or default
+        return without_credentials(str(error)) or default
     except Exception:  # the application's own `__str__`
         return default

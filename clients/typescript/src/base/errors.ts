@@ -284,11 +284,23 @@ export function checkInteger(name: string, value: number, min: number, max = Inf
   throw new RangeError(`${name} must be an integer ${range}, not ${value}`);
 }
 
+/**
+ * Its groups turn `https://me:secret@host/path?token=1` into `https://host/path`. It skips the `file:` URLs of a stack,
+ * whose line numbers follow the query. The text of a Python command may have only `url: /path?token=1`.
+ */
+const URLS = /((?<!file):\/\/|url: (?=\/))(?:[^\s/?]*@)?([^\s?'"]*)(?:\?[^\s'"]*)?/g;
+
+/** Removes the user, password and query from each URL in the text of an error. */
+export function withoutCredentials(text: string): string {
+  return text.replace(URLS, '$1$2');
+}
+
 /** A one-line description. A failed connection to a host with several addresses has a code but no message. */
 export function describe(error: unknown): string {
-  if (typeof error !== 'object' || error === null) return String(error);
+  if (typeof error !== 'object' || error === null) return withoutCredentials(String(error));
   const { message, code, name } = error as Partial<NodeJS.ErrnoException>;
-  return [message, code, name].find((each) => typeof each === 'string' && each) ?? 'an object that is not an Error';
+  const text = [message, code, name].find((each) => typeof each === 'string' && each);
+  return withoutCredentials(text ?? 'an object that is not an Error');
 }
 
 /** The kind of an error, for metrics. A subclass often leaves its `name` alone, and a bundler may rename a class. */
@@ -340,7 +352,7 @@ export function report(error: unknown): string {
   const texts = [...chain].map((each) => {
     const message = describe(each);
     if (!hasStack(each)) return message;
-    const { stack } = each;
+    const stack = withoutCredentials(each.stack);
     return stack.includes(message) ? stack : `${message}\n${stack}`;
   });
   const text = texts.map((each) => shortenStack(each, MAX_REPORT_LENGTH / chain.size)).join('\nCaused by: ');

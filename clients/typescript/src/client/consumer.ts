@@ -13,7 +13,10 @@ import {
 import { TASK_QUEUE } from '../protocol/queues.js';
 import { timeOf, type Position } from './group.js';
 
-/** The options of `App.consumer`. If neither they nor the queue set a retry delay, it grows from 5 s to an hour. */
+/**
+ * The options of `App.consumer`. Unless they or the queue set others, a message has nine retries, whose delay grows
+ * from 5 s to an hour.
+ */
 export interface ConsumerOptions extends HandlerOptions {
   /** Each group receives all messages. */
   group?: string;

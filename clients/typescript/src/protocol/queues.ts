@@ -142,6 +142,9 @@ export interface QueueSettings {
   readonly workerLeaseTime?: number;
   readonly retryLimit: number;
   readonly maxDeliveries: number;
+  readonly redriveQueue?: string;
+  /** The limits that the broker recommends to a consumer, where the queue's own do not apply. */
+  readonly consumerLimits?: { readonly retryLimit?: number; readonly maxDeliveries?: number };
   readonly keyed?: boolean;
   readonly encryptionEnabled?: boolean;
   readonly maxRunning?: number;
@@ -171,7 +174,13 @@ export const TASK_QUEUE = {
 } as const;
 
 /** The settings of a queue that a push or pop creates. */
-export const IMPLICIT_QUEUE: QueueSettings = { ordering: 'partition', leaseTime: 60, retryLimit: 3, maxDeliveries: 0 };
+export const IMPLICIT_QUEUE: QueueSettings = {
+  ordering: 'partition',
+  leaseTime: 60,
+  retryLimit: 3,
+  maxDeliveries: 0,
+  consumerLimits: { retryLimit: 9, maxDeliveries: 10 },
+};
 
 export function isCumulative({ ordering, ackMode }: QueueSettings): boolean {
   return ordering !== 'none' && ackMode !== 'individual';
@@ -183,8 +192,8 @@ export function retryDelayOf(settings: QueueSettings, failures: number): number 
   return hasRetryDelay && retryDelay ? Math.min(retryDelay * retryBackoff ** failures, retryDelayMax || Infinity) : 0;
 }
 
-/** The response of the route that reads a queue's options. */
-interface StoredQueue extends Pick<QueueSettings, 'failureHooks' | 'consumerGroups' | 'workerLeaseTime'> {
+/** The response of the route that reads a queue's options. Its other members are settings too. */
+interface StoredQueue {
   options: QueueSettings & {
     ttl: number;
     maxWaitTimeSeconds: number;
@@ -194,17 +203,11 @@ interface StoredQueue extends Pick<QueueSettings, 'failureHooks' | 'consumerGrou
   unsetOptions: string[];
 }
 
-function toSettings({
-  options,
-  unsetOptions,
-  failureHooks,
-  consumerGroups,
-  workerLeaseTime,
-}: StoredQueue): QueueSettings {
+function toSettings({ options, unsetOptions, ...rest }: StoredQueue): QueueSettings {
   const hasRetryDelay = !unsetOptions.includes('retryDelay') || (options.retryBackoff ?? 1) !== 1;
   const ages = [options.ttl, options.maxWaitTimeSeconds, options.retentionEnabled && options.retentionSeconds];
   const maxAgeMs = 1000 * Math.min(...ages.map((seconds) => seconds || Infinity));
-  return { ...options, hasRetryDelay, maxAgeMs, failureHooks, consumerGroups, workerLeaseTime };
+  return { ...rest, ...options, hasRetryDelay, maxAgeMs };
 }
 
 const expect = objectWith('options');

@@ -20,7 +20,7 @@ import type { Description } from '../protocol/workers.js';
 import { Channel } from './common/channel.js';
 import { MAX_PREFETCH } from './common/limits.js';
 import { WorkerState } from './common/state.js';
-import { Cancellations } from './fetch/cancellations.js';
+import { LeaseChecks } from './fetch/lease-checks.js';
 import { reportHealth } from './health.js';
 import { Lease, type Context, type Pop } from './keeper/lease.js';
 import type {
@@ -100,7 +100,7 @@ class Keeper implements KeeperApi, Context, Writers {
   /** The leases that have unacknowledged jobs, by id. */
   readonly #leases = new Map<string, Lease>();
   readonly #heartbeat: Heartbeat = new Heartbeat(this, this.#leases);
-  readonly #cancellations = new Cancellations();
+  readonly #checks = new LeaseChecks();
   /** The ack queue of each subscription. */
   readonly #acks = new Map<string, Acks>();
   /** The pop that each subscription has in flight. `waits` says whether it is a long poll. */
@@ -154,7 +154,7 @@ class Keeper implements KeeperApi, Context, Writers {
   }
 
   async #pop(request: PopRequest, signal: AbortSignal): Promise<PopResult | undefined> {
-    const { queue, group, batch, partitions, leaseSeconds, waitMs, gatherMs } = request;
+    const { queue, group, batch, partitions, leaseSeconds, maxDeliveries, waitMs, gatherMs } = request;
     const { state } = this;
     const acks = this.#acksOf(request);
     // Take no more jobs while too many acks are unconfirmed.
@@ -163,6 +163,7 @@ class Keeper implements KeeperApi, Context, Writers {
       batch: `${batch}`,
       partitions: `${partitions}`,
       leaseSeconds: `${leaseSeconds}`,
+      ...(maxDeliveries && { maxDeliveries: `${maxDeliveries}` }),
       wait: 'true',
       timeout: `${waitMs}`,
       ...(waitMs > 0 && gatherMs > 0 && { gather: `${gatherMs}` }),
@@ -321,7 +322,6 @@ class Keeper implements KeeperApi, Context, Writers {
   /** Begins to keep the lease of a pop. Without a summary from the host, it parses the pop here. */
   #keep(pop: Pop, summary = summarize(JSON.parse(pop.text) as PopBody, pop.request)): Lease {
     const lease = new Lease(this, this.#acksOf(pop.request), pop, summary);
-    if (lease.isOrdered) for (const older of this.#leases.values()) older.yieldTo(lease);
     this.#leases.set(lease.id, lease);
     return lease;
   }
@@ -348,7 +348,7 @@ class Keeper implements KeeperApi, Context, Writers {
       if (lease.unacknowledged === 0) this.#leases.delete(lease.id);
       else lease.tick(time);
     }
-    void this.#cancellations.check(this, this.#leases, time);
+    void this.#checks.check(this, this.#leases, time);
     if (this.#abandonedAt === undefined) {
       if (this.#leases.size + this.#unparsed.size > 0) return;
       clearInterval(this.#ticker);

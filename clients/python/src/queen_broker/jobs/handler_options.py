@@ -11,6 +11,7 @@ from ..base.durations import Backoff, check_retries
 from ..base.options import Warnings
 from ..errors import ArgumentError, Retry, StepOverrunError, leaves
 from ..protocol.message import check_priority
+from ..protocol.queues import QueueSettings
 from .batch import Batch
 from .steps.rules import TASK, WORKFLOW, Rules
 
@@ -44,7 +45,7 @@ class HandlerOptions:
     stores_result: bool = False
     """Whether the broker keeps the return value of a tracked job."""
     retries: int | None = None
-    """The handler's own retry limit. With None, the queue's limit applies."""
+    """The handler's own retry limit. `retry_limit` has the defaults."""
     backoff: Backoff | None = None
     expires: float | None = None
     """How long a job may wait for its start."""
@@ -98,6 +99,25 @@ class HandlerOptions:
     @property
     def rules(self) -> Rules:
         return WORKFLOW if self.is_workflow else TASK
+
+    @property
+    def is_consumer(self) -> bool:
+        return not (self.task or self.is_hook)
+
+    def retry_limit(self, settings: QueueSettings) -> int | None:
+        """Returns the limit that a failed ack carries, or None if the queue's limits apply.
+
+        The broker does not count a failure with such a limit towards `maxDeliveries`. A batch's job
+        therefore repeats the queue's, so that the crashes of other jobs cost it no retry. That
+        would pass over a redrive.
+        """
+        if self.retries is not None:
+            return self.retries
+        if self.is_consumer and settings.consumer_retries is not None:
+            return settings.consumer_retries
+        if self.batch and settings.max_deliveries and not settings.redrives:
+            return min(settings.retry_limit, settings.max_deliveries - 1)
+        return None
 
     def warn(self, text: str) -> None:
         """Logs a warning that names the task. A repeated text is logged only once."""

@@ -454,8 +454,8 @@ class Job:
         The handler's retry limit replaces the queue's limits.
         """
         settings, self.failures = self._settings, failures
-        if handler.retries is not None:
-            self.last_attempt = failures >= handler.retries
+        if (retries := handler.retry_limit(settings)) is not None:
+            self.last_attempt = failures >= retries
         else:
             self.last_attempt = (failures >= settings.retry_limit
                                  or 0 < settings.max_deliveries <= deliveries)  # 0 is no limit

@@ -78,6 +78,11 @@ class QueueSettings:
     """The first few named groups."""
     max_age: float = math.inf
     """Seconds after which the broker may remove a message that has not been consumed."""
+    redrives: bool = False
+    consumer_retries: int | None = 9
+    """The retry limit that the broker recommends to a consumer, unless the queue's own applies."""
+    consumer_deliveries: int = 10
+    """Likewise, how many leases of a consumer's message may expire, or else 0."""
 
 
 async def load_settings(
@@ -178,6 +183,7 @@ def _to_settings(options: Mapping[str, Any], found: Any) -> QueueSettings:
     ages = [options.get("maxWaitTimeSeconds"),
             options.get("retentionEnabled") and options.get("retentionSeconds"),
             options.get("ttl")]
+    limits = found.get("consumerLimits", {})
     return QueueSettings(
         ordered, found.get("workerLeaseTime", options["leaseTime"]), options["retryLimit"],
         options["maxDeliveries"], encrypted=options.get("encryptionEnabled", False),
@@ -187,4 +193,6 @@ def _to_settings(options: Mapping[str, Any], found: Any) -> QueueSettings:
                          or options.get("retryBackoff", 1) != 1),
         max_running=options.get("maxRunning", 0), max_in_flight=options.get("maxInFlight", 0),
         groups=tuple(found.get("consumerGroups", ())),
-        max_age=min(filter(None, ages), default=math.inf))
+        max_age=min(filter(None, ages), default=math.inf),
+        redrives=bool(options.get("redriveQueue")), consumer_retries=limits.get("retryLimit"),
+        consumer_deliveries=limits.get("maxDeliveries", 0))

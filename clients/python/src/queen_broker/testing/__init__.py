@@ -214,7 +214,8 @@ class Recorder:
         options = self._registry.queue(job.queue.removesuffix(SUFFIX)).merged
         default = "partition" if handler and handler.batch else None
         ordered = options.get("ordering", default) == "partition" and not job.queue.endswith(SUFFIX)
-        return QueueSettings(ordered, retry_limit=options.get("retryLimit", 3))
+        return QueueSettings(ordered, retry_limit=options.get("retryLimit", 9),
+                             consumer_retries=None)
 
     def _link(self, job: RecordedJob, delivery: Job, kind: str, text: str) -> Future[Any]:
         if kind == "overrun":

@@ -47,11 +47,6 @@ const DETAILS = {
  */
 const HIDDEN = ['headers', 'body', 'url', 'json', 'text', 'request', '$response'];
 /**
- * Matches a URL. Its two groups together leave out the user, the password and the query, so
- * `https://me:secret@host/path?token=1` becomes `https://host/path`.
- */
-const URLS = /(https?:\/\/)(?:[^\s/?]*@)?([^\s?'"]*)(?:\?[^\s'"]*)?/g;
-/**
  * The properties that hold an error's causes. They are not stored, but do not count as dropped: loggers read them,
  * which would cause a warning, and the stored stack already has their text.
  */
@@ -75,7 +70,7 @@ const KNOWN = [...Object.values<unknown>(library), ...BUILT_IN].filter(
  * surrogates are replaced. The broker would reject a request that has one.
  */
 function toScalar(value: unknown): unknown {
-  if (typeof value === 'string') return value.slice(0, MAX_TEXT_LENGTH).toWellFormed();
+  if (typeof value === 'string') return library.withoutCredentials(value).slice(0, MAX_TEXT_LENGTH).toWellFormed();
   return value === null || typeof value === 'boolean' || Number.isFinite(value) ? value : undefined;
 }
 
@@ -110,10 +105,7 @@ export function toSaved(error: unknown, workflow?: Workflow): SavedError {
     const own = toAttributes(object, ['name', 'code', ...Object.keys(object).slice(0, MAX_ATTRIBUTES)]);
     // Many constructors copy the name of their class, which a minifier changes. Store the class's stable name instead.
     if (classes[0] && own.attributes.name === object.constructor?.name) own.attributes.name = classes[0];
-    // The message of a failed request includes its URL, so remove the user, the password and the query from that.
-    const clean = (text: string) => (details.response ? text.replace(URLS, '$1$2') : text);
-    if (typeof own.attributes.message === 'string') own.attributes.message = clean(own.attributes.message);
-    return { classes, message: clean(message), ...own, details, stack: clean(library.report(error)) };
+    return { classes, message, ...own, details, stack: library.report(error) };
   } catch {
     return { classes, message: 'the step threw an error that cannot be read', attributes };
   }

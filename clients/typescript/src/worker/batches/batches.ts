@@ -27,10 +27,6 @@ const MAX_PARTITIONS = 10_000;
 export class Batches implements Owner {
   /** When the next batch is due. It is infinite if no job waits for a batch. */
   dueAt = Infinity;
-  /**
-   * Whether the last pop was the worker's first, and has reached `FIRST_POP`. It has then probably left jobs behind.
-   */
-  isCutShort = false;
   /** The batches that are between two calls, as after a failed call has been split into halves. */
   plans: Plan[] = [];
   readonly gate: Gate;
@@ -50,6 +46,8 @@ export class Batches implements Owner {
   #jobsPerSlot: number;
   /** The most jobs of a pop, from the size of those in the last one. It is missing until a pop has brought jobs. */
   #maxPop?: number;
+  /** Whether the last pop was the first and has reached `FIRST_POP`, so that it has probably left jobs behind. */
+  #isCutShort = false;
   #timer?: NodeJS.Timeout;
 
   /** `onDue` is called when a batch or a pop can start, and while a batch finds no slot. */
@@ -104,9 +102,8 @@ export class Batches implements Owner {
       if (collector) most = Math.min(most, collector.limits.maxBytes / sequence[0]!.arrival!.meanBytes);
     }
     if (jobs === 0) return;
-    this.isCutShort = !this.#maxPop && jobs >= FIRST_POP;
-    const isFull = jobs >= requested || sequences.length === this.suspects.maxPartitions;
-    this.#pacing?.notePop(sequences, isFull);
+    this.#isCutShort = !this.#maxPop && jobs >= FIRST_POP;
+    this.#pacing?.notePop(sequences, /* isFull */ jobs >= requested);
     this.#jobsPerSlot = Math.round(jobs / slots);
     // Round down to whole batches, but allow at least one.
     this.#maxPop = Math.max(Math.floor(most / this.#jobsPerSlot), 1) * this.#jobsPerSlot;
@@ -127,7 +124,7 @@ export class Batches implements Owner {
     const isRedelivered = message.deliveryAttempt > 1 || !!message.failures;
     if (isRedelivered || message.offset <= (this.#returned.get(message.partitionId) ?? -1)) return true;
     // The small first pop has left jobs behind, and an ordered partition delivers none of them during this lease.
-    const isOrderedBacklog = this.isCutShort && this.#queue.settings.ordering !== 'none';
+    const isOrderedBacklog = this.#isCutShort && this.#queue.settings.ordering !== 'none';
     return isOrderedBacklog || !!this.#pacing?.hasWaited(arrival!.at);
   }
 
@@ -180,8 +177,6 @@ export class Batches implements Owner {
     this.#pacing?.noteEnd(delivery, outcome);
     if (outcome.status === 'completed') plan.completed++;
     else this.#noteReturn(delivery);
-    // `Suspects` must not take this delivery for a lost lease. An isolated plan is already part of its search.
-    if (outcome.status === 'failed' && !plan.isIsolated) this.suspects.noteFailure(delivery);
   }
 
   /** Makes the collected jobs due. A drain calls this when no more jobs will come. */

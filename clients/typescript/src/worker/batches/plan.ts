@@ -26,8 +26,6 @@ export class Plan {
   isIsolated = false;
   /** How many of the batch's jobs have completed. */
   completed = 0;
-  /** Whether a failure of the running call only postpones its job, as during an outage. See breaker.ts. */
-  isSpared = false;
   readonly #keeper: KeeperClient;
 
   /** `tails` are the further jobs of the batch's ordered partitions, which run after it. */

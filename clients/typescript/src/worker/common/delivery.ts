@@ -23,6 +23,13 @@ export interface Delivery {
    * keeper could see a changed cell before those messages, and acknowledge the job without its output.
    */
   hasOutput?: true;
+  /** Replaces the usual result of `lossesOf`, in a cumulative queue. */
+  losses?: number;
+}
+
+/** Returns how many earlier deliveries of a message have ended without an ack. */
+export function lossesOf({ losses, message: { deliveryAttempt, failures = 0 } }: Delivery): number {
+  return losses ?? Math.max(deliveryAttempt - 1 - failures, 0);
 }
 
 /** Jobs that must run in order: those that a pop took from an ordered partition or, without ordering, a single job. */

@@ -8,6 +8,7 @@ import { MAX_BATCH_SIZE, type Subscription } from '../../jobs/job.js';
 import type { Outcome } from '../../jobs/outcome.js';
 import type { Sequence } from '../common/delivery.js';
 import { MAX_POP } from '../common/limits.js';
+import { retryLimitOf } from '../common/queue.js';
 import type { Popped, Refill } from '../keeper/client.js';
 import type { PopRequest } from '../keeper/protocol.js';
 import type { Call } from '../run/call.js';
@@ -16,7 +17,7 @@ import type { Pool } from '../schedule/pool.js';
 import type { Shared } from '../schedule/shared.js';
 import { demand } from './demand.js';
 import type { Drain } from './drain.js';
-import { byPartition, byPriority } from './sequences.js';
+import { byPartition, byPriority, popLimitOf } from './sequences.js';
 
 const MAX_PARTITIONS = 64; // in one pop; the broker's own choice is never higher
 const MAX_LEASE_SECONDS = 604_800; // the broker's limit
@@ -136,8 +137,10 @@ export class Fetcher {
       reportsTasks: subscription.taskOf !== undefined,
       aliases: subscription.aliases,
       batch,
-      partitions: Math.min(batch, needsMany ? MAX_POP : MAX_PARTITIONS, this.#pool.batches.suspects.maxPartitions),
+      partitions: Math.min(batch, needsMany ? MAX_POP : MAX_PARTITIONS),
       leaseSeconds,
+      maxDeliveries: popLimitOf(this.#pool.queue),
+      retryLimit: retryLimitOf(subscription, settings),
       gatherMs: Math.ceil(this.#shared.gatherMs),
       // The acks of a queue with keys or a limit for each key, and those of failure hooks, do not wait for `gatherMs`.
       needsPromptAcks: Boolean(settings.keyed || settings.maxInFlight || subscription.noticesOf),

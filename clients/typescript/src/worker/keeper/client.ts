@@ -115,7 +115,7 @@ export class KeeperClient {
 
   /**
    * Whether the next job of an ordered partition has waited in the worker for so long that it must be released and
-   * popped again. A seek may have ended its lease meanwhile, and only a new pop would show that. `maxAgeMs` is the age
+   * popped again. Its partition would otherwise keep the slot, while others wait in the broker. `maxAgeMs` is the age
    * at which the broker removes the queue's messages.
    */
   isStale({ receivedAt, message }: Delivery, time: number, maxAgeMs = Infinity): boolean {

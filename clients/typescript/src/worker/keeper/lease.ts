@@ -196,6 +196,12 @@ export class Lease {
     return [...this.#open].some((index) => this.messages[index]!.jobId !== undefined && !this.#cancelled.has(index));
   }
 
+  /** The ids of the partitions with a job that has yet to start, or that belongs to a batch. */
+  get waitingPartitions(): Set<string> {
+    const waiting = [...this.#open].filter((index) => this.cells[index] === WAITING || this.cells[index] === HELD);
+    return new Set(waiting.map((index) => this.messages[index]!.partitionId));
+  }
+
   /** Whether a handler is running and has not reached its timeout. */
   get working(): boolean {
     return [...this.#open].some(
@@ -240,6 +246,8 @@ export class Lease {
     let first = index;
     while (this.#follows(first) && this.cells[first - 1] === DONE) first--;
     while (first < index) this.finish(first++, COMPLETED);
+    if (outcome.status === 'failed')
+      outcome = { ...outcome, retryLimit: outcome.retryLimit ?? this.#request.retryLimit };
     if (this.#open.delete(index)) this.#acks.add({ lease: this, index, outcome, next });
     else next?.resolve();
   }
@@ -304,17 +312,9 @@ export class Lease {
     this.#revoke(index);
   }
 
-  /**
-   * Keeps this lease's jobs from starting in the ordered partitions that a newer lease of the subscription also has.
-   * Such a partition has one lease at a time, so a seek must have ended this one.
-   */
-  yieldTo(newer: Lease): void {
-    // The leases of one subscription share their ack queue.
-    if (newer.#acks !== this.#acks || this.#open.size === 0) return;
-    for (const [partitionId, first] of this.#summary.firsts) {
-      if (!newer.#summary.firsts.has(partitionId)) continue;
-      for (let index = first; index === first || this.#continues(index); index++) this.#revoke(index);
-    }
+  /** Keeps the jobs of a partition from starting, after a purge, a seek or a pause. */
+  stopPartition(partitionId: string): void {
+    for (const index of this.#open) if (this.messages[index]!.partitionId === partitionId) this.#revoke(index);
   }
 
   /**

@@ -30,7 +30,7 @@ export const WITHDRAWN = -3;
  * the id of the policy instead, so that the keeper can time the call.
  */
 export const HELD = -4;
-/** A job that was `HELD` has been cancelled, or its lease has ended, so it must not start. */
+/** A job that was `HELD` must not start, as after a cancellation, a pause or the end of its lease. */
 export const REVOKED = -5;
 
 /** The worker's condition, which the host reports to the keeper for the health and readiness probes. */
@@ -71,6 +71,10 @@ export interface PopRequest {
   /** The most partitions to take them from. */
   readonly partitions: number;
   readonly leaseSeconds: number;
+  /** How many leases of a message may expire, if the queue has no limit. */
+  readonly maxDeliveries?: number;
+  /** The limit of a failed ack whose handler has none. */
+  readonly retryLimit?: number;
   /** How long the broker waits for a job if there is none. */
   readonly waitMs: number;
   /** How long the broker may hold the pop of a busy queue to collect more jobs. Its acks may wait as long. */
@@ -126,8 +130,6 @@ export interface Summary {
   readonly offsets: Float64Array;
   /** 1 if the job must run after the one before it, because both are in the same ordered partition. */
   readonly continues: Uint8Array;
-  /** The index of the first job of each ordered partition, by the partition's id. */
-  readonly firsts: Map<string, number>;
   /** When the job entered its queue, or 0 if this is not its first start. */
   readonly queuedAt: Float64Array;
   /** 1 if the job's ack may wait for `gatherMs`. Missing if none may. */

@@ -18,7 +18,6 @@ export function summarize(body: PopBody, request: PopRequest): Summary {
   const labelIndexes = new Uint32Array(messages.length);
   const offsets = new Float64Array(messages.length);
   const continues = new Uint8Array(messages.length);
-  const firsts = new Map<string, number>();
   const queuedAt = new Float64Array(messages.length);
   let previousTask: unknown;
   let time = 0;
@@ -38,10 +37,9 @@ export function summarize(body: PopBody, request: PopRequest): Summary {
     offsets[index] = message.offset;
     // The jobs of a partition are adjacent in a pop. In an ordered queue, each continues the one before it.
     if (ordered && partitionId === previous?.partitionId) continues[index] = 1;
-    else if (ordered) firsts.set(partitionId, index);
     if (isFirstStart(message)) queuedAt[index] = time;
   });
-  return { leaseId, labels, labelIndexes, offsets, continues, firsts, queuedAt, gathers: gathersOf(body, request) };
+  return { leaseId, labels, labelIndexes, offsets, continues, queuedAt, gathers: gathersOf(body, request) };
 }
 
 /**

@@ -71,8 +71,9 @@ export async function sendAcks(context: Context, batch: Ack[], retryUntil?: numb
 }
 
 /** Returns the pop that is sent with acks. It does not wait for jobs, because later acks would wait with it. */
-function popOf({ consumerId, consumerLabels }: Context, { queue, leaseSeconds }: PopRequest, batch: number): object {
-  return { queue, batch, partitions: batch, leaseSeconds, consumerId, consumerLabels };
+function popOf({ consumerId, consumerLabels }: Context, request: PopRequest, batch: number): object {
+  const { queue, leaseSeconds, maxDeliveries } = request;
+  return { queue, batch, partitions: batch, leaseSeconds, maxDeliveries, consumerId, consumerLabels };
 }
 
 /** Whether an outcome only returns its job to the queue, without a delay or a failure. */

@@ -9,9 +9,8 @@ import { isFailure, RELEASED, stillRunning, timedOut, withLeastDelay, type Outco
 import { isCumulative } from '../../protocol/queues.js';
 import type { Batches } from '../batches/batches.js';
 import type { BatchCall } from '../batches/plan.js';
-import { keepingRetries } from '../batches/suspects.js';
 import type { Delivery, Sequence } from '../common/delivery.js';
-import type { Queue } from '../common/queue.js';
+import { retryLimitOf, type Queue } from '../common/queue.js';
 import type { KeeperClient, Refill } from '../keeper/client.js';
 import type { Call } from './call.js';
 import { FailureLog } from './failure-log.js';
@@ -72,13 +71,11 @@ export class Endings {
   /** Ends the call of a batch handler. If that has failed, its jobs run again in calls of `partSize`. */
   endBatch(call: Call, batch: BatchCall, outcome: Outcome, partSize = Math.ceil(batch.jobs.length / 2)): void {
     const { plan, deliveries, jobs } = batch;
-    const { settings } = this.#queue;
+    const { subscription, settings } = this.#queue;
     call.batch = undefined;
     this.#keeper.endCall(call.delivery);
     const durationMs = Math.round(now() - call.startedAt);
-    // The gate counts the handler's failing calls, and returns an outcome for each job. During a possible outage, it
-    // turns the failure of a last retry into a postponement.
-    const outcomes = this.#batches.gate.leave(batch, outcome);
+    this.#batches.gate.leave(plan, outcome);
     if (jobs.length > 1 && isFailure(outcome)) {
       this.#failures.failed(call.job, outcome);
       return plan.split(deliveries, partSize);
@@ -86,15 +83,17 @@ export class Endings {
     // In a cumulative queue, the first postponement ends its partition's lease. The other jobs there are only released.
     const postponesOnce = outcome.status === 'postponed' && isCumulative(settings);
     const stopped = new Set<string>(); // the partitions whose further jobs must not run
+    const retryLimit = retryLimitOf(subscription, settings, call.policy);
     jobs.forEach((job, index) => {
       const isReleased = postponesOnce && stopped.has(job.partition);
-      // `keepingRetries` sees to it that the leases which the job's batches have lost cost it no retry.
-      const own = isReleased ? RELEASED : keepingRetries(outcomes[index]!, job, call.policy, settings);
+      // A handler that has returned has an outcome for `each` job. An error applies to all of them.
+      const ending = outcome.each?.[index] ?? outcome;
+      const own = isReleased ? RELEASED : ending.status === 'failed' ? { ...ending, retryLimit } : ending;
       this.#batches.noteEnd(plan, deliveries[index]!, own);
       // Adding the index spreads the remainder, so that the shares add up to the call's duration.
       const shareMs = Math.floor((durationMs + index) / jobs.length);
       this.#keeper.finish(deliveries[index]!, own, /* rest */ [], shareMs);
-      this.#afterAck(job, outcome.each?.[index] ?? outcome); // the error is logged even if the gate only postpones
+      this.#afterAck(job, ending);
       if (stopsPartition(job, own)) stopped.add(job.partition);
     });
     plan.release(stopped);

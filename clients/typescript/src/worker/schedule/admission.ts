@@ -14,6 +14,7 @@ import type { QueueSettings } from '../../protocol/queues.js';
 import type { StepLink } from '../../protocol/steps.js';
 import { UNKNOWN_TASK, type Admission } from '../common/delivery.js';
 import { expiryOf } from '../common/expiry.js';
+import { retryLimitOf } from '../common/queue.js';
 
 /** The bounds of the delay for which the job of an unknown task is postponed. */
 const UNKNOWN_DELAY_MS = { min: 5000, max: 300_000 };
@@ -79,14 +80,11 @@ function findHandler(subscription: Subscription, message: PoppedMessage, setting
 /** Creates the job that the handler sees, including its retry counts. */
 function createJob(match: ReturnType<typeof findHandler>, settings: QueueSettings, link: StepLink) {
   const { subscription, message, task, handler, envelope, hasRetryDelay } = match;
-  const retries = handler?.policy.retries;
+  const retries = retryLimitOf(subscription, settings, handler?.policy);
   const attempt = message.deliveryAttempt;
   const failures = message.failures ?? 0; // a pop omits it if it is 0
-  // The deliveries that count. A batch may have lost leases to another job's crash, so only failures count there.
-  const used = handler?.policy.batch ? failures + 1 : attempt;
-  // A failure under the handler's own `retries` does not count towards the queue's `maxDeliveries`, where 0 is no
-  // limit.
-  const outOfDeliveries = retries === undefined && settings.maxDeliveries > 0 && used >= settings.maxDeliveries;
+  // A failure with a limit of its own does not count towards the queue's `maxDeliveries`, where 0 is no limit.
+  const outOfDeliveries = retries === undefined && settings.maxDeliveries > 0 && attempt >= settings.maxDeliveries;
   const data = {
     id: message.originalTransactionId ?? message.transactionId, // a replayed dead letter keeps its first id
     origin: originOf(message),

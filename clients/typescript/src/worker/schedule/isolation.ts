@@ -34,7 +34,7 @@ export class Isolation {
       return this.#runJob(pool, suspect);
     }
     // The plan has the calls in which the suspects of a lost batch run next. It may have none.
-    const plan = subscription.hasBatches && batches.suspects.screen(sequences, batches.isCutShort);
+    const plan = subscription.hasBatches && batches.suspects.screen(sequences);
     return plan ? this.#runBatch(pool, plan) : undefined;
   }
 
@@ -81,8 +81,7 @@ export class Isolation {
       await state.until(() => !isOpen());
     }
     scheduler.isIsolating = false;
-    if (mustEnd()) plan.release();
-    else scheduler.add(plan.tails); // the jobs behind the suspects in their ordered partitions
+    plan.release(); // it has calls left only if it had to end
     state.notify();
   }
 

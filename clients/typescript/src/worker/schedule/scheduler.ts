@@ -164,7 +164,6 @@ export class Scheduler implements Member {
     const mustEnd = this.isIsolating || this.#paused || state.stopped || held;
     if (mustEnd) keeper.release(rest);
     else if (this.batches.handlerOf(rest[0]!)) this.batches.add([rest]);
-    // A seek may have made the jobs obsolete during a long wait, and only a new pop would show that.
     else if (keeper.isStale(rest[0]!, time, this.#queue.settings.maxAgeMs)) keeper.release(rest);
     else this.slots.continuing.push(rest);
   }

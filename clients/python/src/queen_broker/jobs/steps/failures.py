@@ -6,12 +6,11 @@ Rebuilding imports nothing, and uses only the classes that are already loaded.
 """
 import inspect
 import math
-import re
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, NoReturn
 
-from ...errors import describe, members
+from ...errors import describe, members, without_credentials
 
 _MAX_TEXT = 10_000  # the characters that are kept of a string; a guess
 _MAX_MEMBERS = 20  # the members that are kept of an exception group; a guess
@@ -20,8 +19,6 @@ _MAX_DROPPED = 50  # how many names of dropped attributes are listed; a guess
 # else is saved, because headers, URLs and bodies can hold credentials.
 _RESPONSE_ATTRIBUTES = ("status_code", "status", "reason", "reason_phrase", "ok")
 _RESPONSE_KEYS = {"Error": ("Code", "Message"), "ResponseMetadata": ("HTTPStatusCode", "RequestId")}
-# Its two groups turn "https://user:secret@host/path?token=1" into "https://host/path".
-_URL = re.compile(r"(https?://)(?:[^\s/?]*@)?([^\s?'\"]*)(?:\?[^\s'\"]*)?")
 
 
 class _Response:
@@ -62,27 +59,16 @@ def to_failure(error: BaseException) -> dict[str, Any]:
     # `_scalars` drops None along with all that it cannot store, so None is added again.
     attributes = _scalars(values) | {name: None for name in values if values[name] is None}
     details = {} if "response" in attributes else _to_details(values.get("response"))
-    # An error with `details` comes from an HTTP request, so its text may have a URL.
-    to_text = _without_credentials if details else _scalar
     return {
         "classes": [each.__name__ for each in classes],
         "modules": [each.__module__ for each in classes],
-        "message": to_text(describe(error, default="")),
-        "args": [to_text(each) for each in error.args],
+        "message": _scalar(describe(error, default="")),
+        "args": [_scalar(each) for each in error.args],
         "attributes": attributes,
         "details": details,
         "dropped": [name for name in values if name not in attributes][:_MAX_DROPPED],
         "errors": [to_failure(each) for each in members(error)[:_MAX_MEMBERS]],
     }
-
-
-def _without_credentials(value: object) -> object:
-    """Like `_scalar`, but removes the user, password and query from each URL in a string.
-
-    The message of a failed HTTP request often contains its URL.
-    """
-    value = _scalar(value)
-    return _URL.sub(r"\1\2", value) if isinstance(value, str) else value
 
 
 def _to_details(response: Any) -> dict[str, Any]:
@@ -167,6 +153,7 @@ def _scalars(values: dict[str, Any]) -> dict[str, object]:
 def _scalar(value: object) -> object:
     """Returns a string or a finite number in a form that can be stored, and otherwise None."""
     if isinstance(value, str):
-        return value[:_MAX_TEXT].encode(errors="replace").decode()  # without lone surrogates
+        text = without_credentials(value)[:_MAX_TEXT]
+        return text.encode(errors="replace").decode()  # without lone surrogates
     is_number = isinstance(value, int) or (isinstance(value, float) and math.isfinite(value))
     return value if is_number else None

@@ -60,11 +60,11 @@ class Batches:
         """The batches that have begun, and wait for a slot for their next call."""
         self.gate = Gate(acks, slots, drains, self.note_end)
         self.suspects = Suspects(acks, self.handler_of, drains)
-        self.is_cut_short = False
-        """Whether the last pop was the first and reached `_FIRST_POP`, so more jobs may wait."""
         self._subscription = subscription
         self._acks = acks
         self._on_due = on_due
+        self._is_cut_short = False
+        """Whether the last pop was the first and reached `_FIRST_POP`, so more jobs may wait."""
         self._collectors: dict[Handler, Collector] = {}
         self._timer: asyncio.TimerHandle | None = None
         self._returned: dict[str, int] = {}
@@ -118,13 +118,12 @@ class Batches:
                 most = min(most, collector.batch.max_bytes / job.lease.mean_bytes)
             else:
                 slots += len(sequence)
-        self.is_cut_short = not self._max_pop and jobs >= _FIRST_POP
+        self._is_cut_short = not self._max_pop and jobs >= _FIRST_POP
         per_slot = self._jobs_per_slot = round(jobs / slots)
         # The limit is rounded down to a whole number of calls, and is at least one call.
         self._max_pop = max(int(min(most, MAX_POP)) // per_slot, 1) * per_slot
         if pacing := self._pacing_of(job):  # any job of the pop would do
-            is_full = jobs >= requested or len(sequences) == self.suspects.max_partitions
-            pacing.note_pop([each[-1] for each in sequences], is_full)
+            pacing.note_pop([each[-1] for each in sequences], is_full=jobs >= requested)
 
     def handler_of(self, job: Delivery) -> Handler | None:
         """Returns the job's batch handler, or None if it has none or is on its last delivery."""
@@ -186,8 +185,6 @@ class Batches:
             plan.completed += 1
         else:
             self._note_return(job)
-        if outcome["status"] == "failed" and not plan.is_isolated:
-            self.suspects.note_failure(job)
 
     def flush(self) -> None:
         """Makes all collected jobs due now, although their batches are not full."""
@@ -237,7 +234,7 @@ class Batches:
         was_delivered_before = (job.attempt > 1 or job.failures > 0
                                 or job.offset <= self._returned.get(job.partition_id, -1))
         # If the small first pop was full, its lease keeps the partition's further jobs waiting.
-        blocks_backlog = self.is_cut_short and job._settings.ordered
+        blocks_backlog = self._is_cut_short and job._settings.ordered
         # The jobs of a pop that the pacing has delayed have waited in the broker.
         return (was_delivered_before or blocks_backlog
                 or bool(self._pacing and self._pacing.has_waited(job.lease.granted_at)))

@@ -34,10 +34,6 @@ class Plan:
         """
         self.is_isolated = False
         """Whether the jobs are suspected of a crash, so that the pool runs nothing else."""
-        self.is_spared = False
-        """Whether a failure of the running call only postpones its job, because many jobs are
-        failing. `Gate` sets this.
-        """
         self._acks = acks
 
     def next_call(self, admit: Callable[[Delivery], Handler | Outcome]) -> list[Delivery]:

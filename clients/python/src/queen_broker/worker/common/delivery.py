@@ -41,7 +41,8 @@ class Delivery(Job):
         self.offset: int = message["offset"]
         self.last_delivery: bool = message.get("lastDelivery", False)
         """Whether the job is suspected of a crash, and dies if its lease is lost once more."""
-        """Whether the broker lacks the key for the message's payload."""
+        self.losses: int = max(attempt - 1 - self.failures, 0)
+        """How many earlier deliveries have ended without an ack."""
         self.first_delivered_at: str | None = message.get("firstDeliveredAt")
         self.lease = lease
         self.run_fields = ',"started":false'
@@ -89,7 +90,7 @@ class Delivery(Job):
         message = self.lease.original(self.partition_id, self.offset)
         job = Delivery(self.queue, message, self.lease, self._settings)
         job.failures, job.run_fields = self.failures, self.run_fields
-        job.has_started = self.has_started
+        job.attempt, job.has_started = self.attempt, self.has_started
         return job
 
     def assign(self, handler: Handler) -> None:
@@ -98,10 +99,7 @@ class Delivery(Job):
         # A failure hook sees the headers of the failed job, which are in the notice's payload.
         if handler.is_hook and isinstance(headers := self.payload.get("headers"), dict):
             self.headers = headers
-        # `_count` sets `last_attempt`. A batch can lose its lease through the crash of another job,
-        # so for its jobs only the failed deliveries and this one count.
-        deliveries = self.failures + 1 if handler.batch else self.attempt
-        self._count(handler, self.failures, deliveries)
+        self._count(handler, self.failures, self.attempt)  # sets `last_attempt`
 
     @property
     def time_in_queue(self) -> float:

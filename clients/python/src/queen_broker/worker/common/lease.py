@@ -25,13 +25,12 @@ class Lease:
 
     def __init__(
         self, state: WorkerState, response: dict[str, Any], seconds: int, pop_sent_at: float,
-        granted_at: float, on_change: Callable[["Lease"], None], tracked: set["Lease"],
+        granted_at: float, on_change: Callable[["Lease"], None], held: set["Lease"],
     ) -> None:
         """Takes the response to a pop, which began to arrive at `granted_at`.
 
-        `on_change` is called when the lease is lost, and when one of its jobs is cancelled. A lease
-        with tracked jobs stays in `tracked` until all its jobs have ended, so that the worker
-        checks it for cancellations.
+        `on_change` is called when the lease is lost, and when one of its jobs is cancelled. The lease
+        stays in `held` until all its jobs have ended, so that `fetch/lease_checks` finds it.
         """
         self.id: str = response["leaseId"]
         self.seconds = seconds
@@ -43,14 +42,14 @@ class Lease:
         """
         self.stale_at = monotonic() + MAX_WAIT
         """From this time on, a job that has waited behind another of its partition does not start,
-        but is released. A seek may have moved the group past it, which only a new pop would show.
+        but is released, so that other partitions get the slot too.
         """
         self.cancelled: set[tuple[str, int]] = set()
         """The partition id and offset of each job that the broker has reported as cancelled."""
-        self.superseded: set[str] = set()
-        """The ids of the ordered partitions that a later pop has delivered again, after a seek.
-        This lease's jobs in them must not start.
-        """
+        self.partitions = {message["partitionId"] for message in response["messages"]}
+        """The ids of the partitions whose jobs may start. A purge, seek or pause removes some."""
+        self.has_tracked_jobs = any("jobId" in message for message in response["messages"])
+        self.unacknowledged = len(response["messages"])
         self.stopped_partitions: set[str] = set()
         """The ids of the ordered partitions in which a job's emitted messages may not have been
         stored. The later jobs there are released, so that none completes before that job.
@@ -71,23 +70,15 @@ class Lease:
         """
         self._state = state
         self._on_change = on_change
-        self._tracked = tracked
-        self._messages = len(response["messages"])  # those that are not yet acknowledged
+        self._held = held
         self._expires_at = granted_at + seconds  # an estimate; the database's clock decides
         self._renewal = state.spawn(self._keep())
-        if any("jobId" in message for message in response["messages"]):
-            tracked.add(self)
-            state.notify()
+        held.add(self)
 
     @property
     def live(self) -> bool:
         """Whether the worker still holds the lease, as far as it knows."""
         return monotonic() < self._expires_at
-
-    @property
-    def has_jobs(self) -> bool:
-        """Whether any job of the lease has yet to be acknowledged."""
-        return self._messages > 0
 
     @property
     def at_risk(self) -> bool:
@@ -107,10 +98,10 @@ class Lease:
 
     def finish_one(self) -> None:
         """Records that one job has been acknowledged. After the last, the renewals end."""
-        self._messages -= 1
-        if self._messages == 0:
+        self.unacknowledged -= 1
+        if self.unacknowledged == 0:
             self._renewal.cancel()
-            self._tracked.discard(self)
+            self._held.discard(self)
 
     def add_cancelled(self, job: dict[str, Any]) -> None:
         """Records a cancellation that the broker has reported, and calls `on_change` soon."""

@@ -27,7 +27,7 @@ from ..schedule.pool import Pool, Shared
 from .demand import demand
 from .drain import Drain
 from .group_start import ONLY_NEW, first_start
-from .sequences import Sequencer
+from .sequences import pop_limit, to_sequences
 from .settings import Settings
 
 log = worker_logger("fetcher")
@@ -59,7 +59,7 @@ class Fetcher:
         self._isolation = isolation
         self._drain = drain
         self._settings = Settings(shared.state.transport, registry, pool.subscription)
-        self._sequencer = Sequencer(pool.subscription.has_batches)
+        self._has_workflows = any(each.is_workflow for each in pool.subscription.handlers.values())
         self._is_limited = False
         """Whether the queue limits its running jobs or its rate, as of the last pop with jobs."""
         self._max_batch = MAX_SIZE
@@ -143,8 +143,7 @@ class Fetcher:
         if self._shared.steps.is_held_up:
             return True
         # A running workflow will soon save a step, and its lease is `at_risk` if a renewal is late.
-        # Workflows are tracked, so without `tracked_leases` there is no need to search for one.
-        return bool(self._shared.tracked_leases) and any(
+        return self._has_workflows and any(
             call.handler.is_workflow and call.job.lease.at_risk and not call.job.interruption
             for call in self._pool.slots.running)
 
@@ -168,7 +167,7 @@ class Fetcher:
             start = await first_start(self._state.transport, self._state.started_at)
         sent_at = monotonic()
         with self._pop() as pop:
-            if any(each.is_workflow for each in subscription.handlers.values()):
+            if self._has_workflows:
                 # A pop that is still open when a lease expires in an outage would receive that
                 # lease's job again, before this worker has saved its step. A quarter is a guess.
                 wait = min(wait, pop["leaseSeconds"] / 4)
@@ -209,14 +208,15 @@ class Fetcher:
         """Yields the parameters of a pop, and keeps other pops from asking for the same slots."""
         settings, batch = self._settings.current, min(max(self._demand, 1), self._max_batch)
         # With keys, a limit or batches, each partition may deliver only one job, so a full pop
-        # needs many partitions. `max_partitions` is set only during the search for a crashing job.
+        # needs many partitions.
         needs_many = settings.keyed or self._is_limited or self._subscription.has_batches
-        partitions = min(batch, MAX_POP if needs_many else _MAX_PARTITIONS,
-                         self._pool.batches.suspects.max_partitions or batch)
+        partitions = min(batch, MAX_POP if needs_many else _MAX_PARTITIONS)
+        limit = pop_limit(self._subscription, settings)
         labels = self._state.options.label_text
         self._scheduler.requested += batch
         try:
             yield {"batch": batch, "partitions": partitions,
+                   **({"maxDeliveries": limit} if limit else {}),
                    "leaseSeconds": min(settings.lease_seconds, _MAX_LEASE),
                    "consumerId": self._state.id, **({"consumerLabels": labels} if labels else {})}
         finally:
@@ -242,7 +242,7 @@ class Fetcher:
         self._max_batch = (max(len(messages) // 2, 1) if is_slow
                            else min(2 * self._max_batch, MAX_SIZE))
         lease = Lease(self._state, response, pop["leaseSeconds"], sent_at, responded_at,
-                      self._pool.interruptions.on_lease_change, self._shared.tracked_leases)
+                      self._pool.interruptions.on_lease_change, self._shared.leases)
         self._dispatch(messages, lease, pop["batch"])
 
     def _dispatch(self, messages: list[dict[str, Any]], lease: Lease, requested: int) -> None:
@@ -251,7 +251,7 @@ class Fetcher:
             messages.sort(key=lambda message: message.get("priority", 0), reverse=True)
         jobs = [Delivery(self._queue, message, lease, settings) for message in messages]
         pool.acks.expect(len(jobs))
-        sequences = self._sequencer.group(jobs, lease, settings)
+        sequences = to_sequences(jobs, pool.subscription, settings)
         if pool.subscription.has_batches:
             pool.batches.note_pop(sequences, requested)
         if not self._scheduler.accepts_jobs:

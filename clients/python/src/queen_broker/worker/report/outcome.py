@@ -9,7 +9,7 @@ import traceback
 from typing import Any, Literal, TypedDict
 
 from ...base.durations import retry_delay
-from ...errors import describe
+from ...errors import describe, without_credentials
 from ...jobs.handler_options import HandlerOptions
 from ...jobs.job import Job
 from ...jobs.tracing import in_trace_of
@@ -117,7 +117,7 @@ def failed(job: Job, cause: BaseException | str, kind: str, *, permanent: bool =
                 job.attempt, fate,
                 cause if isinstance(cause, str) else describe(cause),
                 exc_info=None if isinstance(cause, str) else cause)
-    text = cause if isinstance(cause, str) else _format(cause)
+    text = without_credentials(cause) if isinstance(cause, str) else _format(cause)
     text = text.encode(errors="replace").decode()  # a lone surrogate is not valid UTF-8
     return {"status": "dlq" if permanent else "failed", "error": text, "errorType": kind}
 
@@ -136,40 +136,20 @@ def with_retry_policy(outcome: Outcome, job: Job, handler: HandlerOptions) -> Ou
     outcome = outcome.copy()
     # If a consumer has no back-off and its queue no retry delay, its retries would follow at once.
     # It gets the default back-off of tasks instead.
-    is_consumer = not (handler.task or handler.is_hook)
-    default = TASK_BACKOFF if is_consumer and not job._settings.has_retry_delay else None
+    default = TASK_BACKOFF if handler.is_consumer and not job._settings.has_retry_delay else None
     if (backoff := handler.backoff or default) and "delayMs" not in outcome:
         outcome["delayMs"] = retry_delay(backoff, job.failures)
-    if handler.retries is not None:
-        outcome["retryLimit"] = handler.retries
-    elif handler.batch and _lacks_delivery_for_retry(job):
-        # Repeating the queue's limit in the ack saves the retry. The broker does not count a
-        # delivery towards `maxDeliveries` if its ack has a `retryLimit` that is not yet used up.
-        outcome["retryLimit"] = job._settings.retry_limit
+    if (retries := handler.retry_limit(job._settings)) is not None:
+        outcome["retryLimit"] = retries
     return outcome
-
-
-def _lacks_delivery_for_retry(job: Job) -> bool:
-    """Whether a job of a batch has a retry left, which the queue's `maxDeliveries` would cut off.
-
-    For example, the queue allows 9 retries and 10 deliveries, and other jobs have crashed three of
-    this job's batches. Its tenth delivery is then only its seventh failure.
-    """
-    settings = job._settings
-    # With `spare`, this applies one delivery early, so that the job also survives a crash in its
-    # last batch. That needs `retryLimit` to be the lower limit, or the job would gain a retry. A
-    # cumulative queue has no spare, because the job would get the same `attempt` twice.
-    spare = settings.retry_limit < settings.max_deliveries and not settings.cumulative
-    is_out_of_deliveries = 0 < settings.max_deliveries <= job.attempt + spare  # 0 is no limit
-    return not job.last_attempt and is_out_of_deliveries
 
 
 def _format(error: BaseException) -> str:
     """Returns an error's traceback as text, cut to about `_MAX_ERROR_LENGTH`."""
-    text = "".join(traceback.format_exception(error)).strip()
+    text = without_credentials("".join(traceback.format_exception(error)).strip())
     if len(text) <= _MAX_ERROR_LENGTH:
         return text
-    summary = "".join(traceback.format_exception_only(type(error), error))
+    summary = without_credentials("".join(traceback.format_exception_only(type(error), error)))
     place = _innermost_own_frame(error)
     room = _MAX_ERROR_LENGTH - len(place)
     # Keep the end of the traceback, from the first whole frame that fits. If no frame fits, or the

@@ -68,9 +68,9 @@ class Endings:
     def _end_batch(self, call: Call, plan: Plan, outcome: Outcome) -> None:
         """Acknowledges the jobs of a batch's call, or schedules them again in smaller calls."""
         jobs = call.batch
-        # The gate watches for calls that keep failing, and returns an outcome for each job. Those
-        # can differ, because a handler can fail single jobs with `job.fail`, and still return.
-        outcomes = self._batches.gate.leave(plan, jobs, outcome)
+        self._batches.gate.leave(plan, outcome)
+        # A handler that has returned has an outcome for `each` job, which `job.fail` may have set.
+        outcomes = outcome.get("each", [outcome] * len(jobs))
         if outcomes.count(COMPLETED) == len(jobs):
             self._acks.complete(jobs)
             self._batches.note_completed(plan, jobs)

@@ -40,9 +40,9 @@ class Admission:
 
     def admit(self, job: Delivery) -> Handler | Outcome:
         """Returns the job's handler, or the outcome that the job gets without running."""
-        # `may_start` is false after a cancellation or a lost lease. A partition is superseded if a
-        # later pop has delivered it again, after a seek.
-        if not job.may_start or job.partition_id in job.lease.superseded:
+        # `may_start` is false after a cancellation or a lost lease. A purge, a seek or a pause
+        # takes a partition out of the lease.
+        if not job.may_start or job.partition_id not in job.lease.partitions:
             return RELEASED
         # With `may_wait`, `route` raises UnknownTask for the notice of an unknown task, because a
         # worker with newer code may have a hook for that task. Without it, the App's general hooks

@@ -38,8 +38,7 @@ class Isolation:
             alone = self._run_job(pool, suspect)
         # `suspects.screen` returns the calls for the suspects as a `Plan`, and releases the other
         # jobs itself. It returns None if there are no suspects.
-        elif pool.subscription.has_batches and (
-                plan := pool.batches.suspects.screen(sequences, pool.batches.is_cut_short)):
+        elif pool.subscription.has_batches and (plan := pool.batches.suspects.screen(sequences)):
             alone = self._run_batch(pool, plan)
         else:
             return False
@@ -84,7 +83,7 @@ class Isolation:
             await state.until(lambda: plan not in batches.plans and all(
                 call.plan is not plan for call in pool.slots.running))
         scheduler.is_isolating = plan.is_isolated = False
-        scheduler.continue_batch(plan)  # schedules or releases the jobs behind the suspects
+        scheduler.continue_batch(plan)  # releases the rest of the plan if the worker has stopped
         scheduler.offer_slots()
         state.notify()
 

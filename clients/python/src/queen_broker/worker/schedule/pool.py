@@ -40,8 +40,8 @@ class Shared:
     steps: StepRequests
     runner: Runner
     turns: Turns
-    tracked_leases: set[Lease] = field(default_factory=set)
-    """The leases that have tracked jobs, which someone may cancel."""
+    leases: set[Lease] = field(default_factory=set)
+    """The leases that have unacknowledged jobs."""
 
 
 class Pool:
@@ -139,7 +139,7 @@ class Pool:
         # A job of a batch handler comes this way only on its last delivery, as a batch of one, and
         # only in the control loop. Its plan needs no further call, and keeps the jobs behind it.
         plan = Plan(admitted, jobs=[], tails=[sequence] if sequence else [], acks=self.acks)
-        self.batches.gate.enter(plan, [job])  # it never waits, but may be spared
+        self.batches.gate.enter(plan, [job])  # it never waits
         call = Call(as_batch([job]), admitted, rest=[], link=self._link)
         call.plan = plan
         return call

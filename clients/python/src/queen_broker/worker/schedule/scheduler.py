@@ -220,7 +220,7 @@ class Scheduler:
     def _must_pop_again(self, job: Delivery) -> bool:
         """Whether a job has waited so long behind the one before it that it must be released.
 
-        A seek may have given it to another worker meanwhile, which only a new pop would show.
+        Its partition would otherwise keep the slot, while other partitions wait in the broker.
         """
         # During an outage (`failing`), a new pop is impossible, so the job runs.
         if monotonic() < job.lease.stale_at or self._state.transport.failing:
