@@ -29,8 +29,8 @@ class Lease:
     ) -> None:
         """Takes the response to a pop, which began to arrive at `granted_at`.
 
-        `on_change` is called when the lease is lost, and when one of its jobs is cancelled. The lease
-        stays in `held` until all its jobs have ended, so that `fetch/lease_checks` finds it.
+        `on_change` is called when the lease is lost, and when one of its jobs is cancelled. The
+        lease stays in `held` until all its jobs have ended, so that `fetch/lease_checks` finds it.
         """
         self.id: str = response["leaseId"]
         self.seconds = seconds
