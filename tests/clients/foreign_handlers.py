@@ -132,14 +132,18 @@ class Commands(Foreign):
         eventually(lambda: not any(Path("/proc", pid, "cwd").exists() for pid in pids))
         self.lines("warned", 2)
 
-    def test_status_0_after_an_interruption_completes_with_a_warning(self) -> None:
+    def test_status_0_after_sigterm_completes_only_a_cancelled_job(self) -> None:
         worker = self.work("--exec", "sh", "--grace", "0", "--", "-c",
                            "trap 'exit 0' TERM; echo >>ready; sleep 600 & wait")
+        self.push("cancelled")
         self.push("j")
-        self.lines("ready", 1)
+        self.lines("ready", 2)
+        self.broker.call(f"jobs/{self.escaped_queue}/cancelled", method="DELETE")
+        self.ended("cancelled", "completed")
         worker.terminate()
-        self.ended("j", "completed")
-        self.logged(f"job j of queue {self.queue}: sh exited with status 0 after SIGTERM")
+        self.assertEqual(worker.wait(), 0)
+        job = self.broker.job(self.queue, "j")
+        self.assertEqual((job["state"], job["errors"]), ("waiting", []))
 
     def test_numbers_are_exact(self) -> None:
         numbers = (f'[1234567890123456789,-9007199254740993,1{"0" * 30},0.{"1" * 30},1e400,1e-400,'

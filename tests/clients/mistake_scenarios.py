@@ -74,6 +74,10 @@ GENERATORS = {"python": """
         current_job().step("work", plain.__wrapped__)
 
     @app.workflow(queue=queue)
+    def wrapping():
+        current_job().step("work", lambda: plain())
+
+    @app.workflow(queue=queue)
     def forgetting():
         current_job().step("work", lambda: asyncio.sleep(0))
 
@@ -111,23 +115,41 @@ class Generators(ModuleScenario):
         return self.finished(job_id or task)
 
     def test_a_job_whose_code_has_not_run_fails(self):
-        for task in "plain", "awaiting", "stepping":
-            self.assertIn("has not run its body", self.run_job(task)["lastError"])
+        for task in "plain", "awaiting", "stepping", "wrapping", "returning":
+            self.assertIn("has returned a generator", self.run_job(task)["lastError"])
 
     def test_a_job_whose_code_has_run_completes(self):
         self.assertEqual(self.run_job("plain", "iterated")["state"], "completed")
-        self.assertNotIn("generator", self.log())
-        self.assertEqual(self.run_job("returning")["state"], "completed")
-        self.wait_for_log("has returned a generator")
-        self.events.wait("ran", 2)
-
-    @only("typescript")
-    def test_a_step_that_returns_a_generator_fails(self):
-        self.assertIn("has not run its body", self.run_job("wrapping")["lastError"])
+        self.events.wait("ran")
 
     @only("python")
     def test_a_plain_step_that_returns_a_coroutine_fails(self):
         self.assertIn("step work has returned a coroutine", self.run_job("forgetting")["lastError"])
+
+
+class GeneratorsAsHooks(ModuleScenario):
+    def test_a_worker_does_not_start_if_its_start_hook_has_not_run(self) -> None:
+        worker = self.work(python="""
+            app.task(queue=queue, name="idle")(lambda: None)
+            app.on_start(lambda: (yield))
+        """, typescript="""
+            app.task('idle', { queue }, () => null);
+            app.onStart(function* () {});
+        """)
+        self.assertEqual(worker.wait(60), 1)
+        self.assertIn("hook has returned a generator", self.log())
+
+    def test_a_failure_hook_that_has_not_run_fails(self) -> None:
+        self.create_queue(retryLimit=0)
+        self.enqueue("doomed")
+        self.work(python="""
+            app.task(queue=queue, name="doomed")(lambda: 1 / 0).on_failure(lambda job: (yield))
+        """, typescript="""
+            const doomed = app.task('doomed', { queue }, () => Promise.reject(new Error('no')));
+            doomed.onFailure(function* () {});
+        """)
+        self.wait_for_log("a failure hook has returned a generator")
+        self.assertRegex(self.log(), r"\$failures.* failed in attempt 1")
 
 
 class Fallback(ModuleScenario):

@@ -252,13 +252,11 @@ class Ends(OutputScenario):
 
 class Sources(OutputScenario):
     @only("python")
-    def test_any_logger_is_stored_after_its_filters(self):
+    def test_a_line_is_stored_after_the_level_and_filters_of_its_handler(self):
         self.work(python="""
-            handler, log.propagate = logging.StreamHandler(), False
-            handler.addFilter(lambda record: setattr(record, "args", ("***",)) or True)
-            handler.addFilter(lambda record: "token" not in record.msg)
-            handler.setLevel("WARNING")
-            log.addHandler(handler)
+            stored.addFilter(lambda record: setattr(record, "args", ("***",)) or True)
+            stored.addFilter(lambda record: "token" not in record.msg)
+            stored.setLevel("WARNING")
 
             @app.task(queue=queue, track=True)
             async def careless():

@@ -3,8 +3,9 @@ import itertools
 
 from harness.flows import Flow, FlowScenario, also
 from harness.programs import (
-    HOUR, attempt, hold, mark, nap, nest, race, step, together,
+    HOUR, attempt, hold, mark, nap, nest, race, step, together, wait,
 )
+from harness.scenario import LANGUAGE
 from support.runner import slow
 
 OVERRUN = "StepOverrunError step {} timed out after 0.02 s"
@@ -30,6 +31,31 @@ class Stopping(FlowScenario):
         self.assertEqual((flow.status()["state"], flow.effects()), ("waiting", ["a", "b"]))
         self.assertEqual([each["name"] for each in self.app.broker.steps(flow.queue, flow.id)[
             "steps"]], ["a", "b", "pay"])
+
+    def test_a_step_that_sees_a_shutdown_runs_again_and_its_neighbour_does_not(self) -> None:
+        rows, card = step("rows", "quit"), step("card", gate="go")
+        programs = [[rows], [nest("export", rows)],
+                    [attempt([step("rows", "give up")], [step("refund")])]]
+        if not self.plain:
+            programs += [[together([rows], [card])], [together([nest("export", rows)], [card])],
+                         [together([rows], [wait("approval")])]]
+        flows = self.own_app().submit_all(programs)
+        flows.append(self.submit(attempt([rows], [step("refund")]), task="task"))
+        worker = self.app.work(graceMs=HOUR)
+        self.app.events.wait("ran", len(flows) + 2 * (not self.plain))
+        worker.process.terminate()
+        for flow in flows:
+            flow.wait("left", name="rows")
+            flow.open("go")
+        self.assertEqual(worker.exit_status(), 0)
+        self.assertEqual({flow.status()["state"] for flow in flows}, {"waiting"})
+        self.app.work()
+        for flow in flows:
+            if flow.find("reached", name="approval"):
+                flow.signal("approval")
+            self.assertIn("rows#2", str(flow.result()))
+            self.assertIn(sorted(flow.effects()), [["rows"] * 2, ["card", "rows", "rows"]])
+            self.assertEqual([each["failures"] for each in flow.find("began")][:2], [0, 0])
 
     @slow
     def test_a_cancellation_lets_a_step_finish_in_a_child_process(self) -> None:
@@ -175,6 +201,13 @@ class StepTimeouts(FlowScenario):
                            step("c", "overrun", timeoutMs=20))
         self.assertEqual((flow.result(), len(flow.find("began"))), (["a#1", "b#2", "c#2"], 2))
 
+    def test_a_step_that_sees_its_timeout_does_not_complete_by_returning(self) -> None:
+        rows = step("rows", "quit")
+        for first in step("pay", "quit", timeoutMs=20), nest("pay", rows, timeoutMs=20), nest(
+                "pay", attempt([rows], [mark("caught")]), timeoutMs=20):
+            flow = self.submit(attempt([first], [step("wallet")]))
+            self.assertEqual(flow.result(), [["caught", OVERRUN.format("pay"), ["wallet#1"]]])
+
     def test_a_timeout_ends_the_steps_inside_its_step(self) -> None:
         resting = step("a", then="declined", retries=10**6, backoffMs=[HOUR] * 2, delayMs=1)
         bodies = [[step("a", "late"), step("b")], [attempt([step("a", "overrun")], [step("b")])],
@@ -212,6 +245,9 @@ class StubbornSteps(FlowScenario):
             self.assertIn("a retry would run beside it", flow.error())
             self.assertEqual(flow.wait("compensated")[0]["uncertain"], ["card"])
             flow.open("card#1")
+            if LANGUAGE == "python" and not self.plain:  # it has swallowed its cancellation
+                flow.wait("left", name="card")
+                continue
             flow.wait("compensated", steps=["card"], uncertain=[])
             flow.call("retry")
             flow.result()

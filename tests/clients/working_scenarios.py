@@ -39,7 +39,7 @@ class Handlers(Scenario):
         self.create_queue(retryLimit=0)
         self.broker.enqueue(self.queue, [
             {"n": 0, "gate": "shut"}, {"n": 1, "gate": "late", "deaf": True}, {"n": 2}])
-        worker = self.worker(1, timeoutMs=200)
+        worker = self.worker(1, timeoutMs=200, **{"async": False})  # which cancels no handler
         self.events.wait("interrupted", n=0, reason="timeout")
         self.events.wait("start", n=1)
         self.events.wait_for_log("keeps its slot", 2)

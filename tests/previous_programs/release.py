@@ -65,12 +65,12 @@ class Release:
                     yield f"{name}_{number}", code
 
     def apply(self, edit: Edit) -> bool:
-        """Returns whether the edit has changed a printed program or an example."""
+        """Returns whether the edit has changed a printed program, an example or a test it names."""
         programs = self.pages() + self._files("examples", *SOURCES)
         tests = self._files("tests", *SOURCES)  # they supply what a fragment leaves out
         changed = {file for file in programs + tests
                    if fnmatch(self._name(file), edit.files) and edit.apply(file)}
-        return not changed.isdisjoint(programs)
+        return not changed.isdisjoint(tests if edit.files.startswith("tests/") else programs)
 
     def upgrade(self) -> None:
         """Installs today's libraries, and makes the changelog's edits."""

@@ -10,7 +10,7 @@ import sys
 from statistics import median, quantiles
 from time import monotonic
 
-from queen_broker import App, current_job
+from queen_broker import App, JobLogHandler, current_job
 from tally import Tally, emit
 
 VALUES = 200
@@ -19,6 +19,8 @@ mode, jobs, url, queue, concurrency = sys.argv[1:]
 tally = Tally(int(jobs))
 app = App(url, store_logs=mode == "stored")
 logging.basicConfig(filename=os.devnull, level=logging.INFO)
+if mode == "stored":
+    logging.root.addHandler(JobLogHandler())
 
 
 @app.task(queue=queue, name="empty", track=True)

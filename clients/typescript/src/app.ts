@@ -61,7 +61,7 @@ export interface AppOptions<Track extends boolean = false> extends TransportOpti
   logger?: Logger;
   /** If false, only `job.race` withdraws a losing `receive`, and `Promise` stays untouched. New programs should set it. */
   guessRaces?: boolean;
-  /** Stores what the handlers of tracked jobs log through `console` or pino, with each job. */
+  /** Stores what the handlers of tracked jobs log through `console` or `storePinoLine`, with each job. */
   storeLogs?: boolean;
   /** Options for every task and workflow that does not give its own. */
   taskDefaults?: TaskDefaults;
@@ -240,7 +240,7 @@ export class App<Track extends boolean = false> {
   /** Declares a handler for every job of a task queue that no task here takes. A tracked job stores its return value. */
   fallback(queue: string, options: HandlerOptions, handler: (job: RunningJob) => unknown): void {
     const policy = toPolicy(checkOptions(`the fallback of queue ${queue}`, options, HANDLER));
-    this.#parts.registry.addFallback(queue, { run: handler, declared: handler, policy, storesResult: true });
+    this.#parts.registry.addFallback(queue, { run: handler, policy, storesResult: true });
   }
 
   /** Declares a queue's options. The newest running version of the code decides them. */

@@ -12,6 +12,7 @@ import { delayCrashes } from './command/crashes.js';
 import { UsageError, workWith, type ForeignHandler } from './command/foreign.js';
 import { VERSION } from './version.js';
 import { MAX_GATHER_MS, type WorkOptions } from './worker/common/options.js';
+import { endInitOnSignal } from './worker/common/signals.js';
 
 const USAGE = `Usage: queen-broker worker MODULE[:EXPORT] [OPTION...]
        queen-broker worker --queue NAME --exec COMMAND [OPTION...] [-- ARGUMENT...]
@@ -150,9 +151,12 @@ async function load(target: string): Promise<App> {
 
 async function work(target: string | ForeignHandler, options: Checked<WorkOptions>): Promise<App> {
   if (typeof target !== 'string') return workWith(target, options);
+  const restoreSignals = endInitOnSignal();
   const app = await load(target);
   delayCrashes(internalsOf(app)!.registry);
-  await app.work(options);
+  const working = app.work(options);
+  restoreSignals(); // only now, so that the worker gets a signal that has arrived during a blocking import
+  await working;
   return app;
 }
 

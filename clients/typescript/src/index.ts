@@ -6,6 +6,7 @@ export {
   BrokerError,
   BufferFullError,
   ChildFailedError,
+  IdConflictError,
   isSuspension,
   JobFailedError,
   JobNotFoundError,
@@ -72,6 +73,7 @@ export type {
   WaitOptions,
   Winner,
 } from './jobs/steps/api.js';
+export { storePinoLine } from './jobs/stored-log.js';
 export type { Debounce, OutgoingJob, PushOptions, Receipt } from './protocol/message.js';
 export type { LogLine, OutputEntry } from './protocol/output.js';
 export type { Limit, QueueOptions } from './protocol/queues.js';

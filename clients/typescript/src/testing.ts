@@ -8,7 +8,7 @@ import { internalsOf, type Internals } from './client/internals.js';
 import type { Attempt } from './jobs/attempt.js';
 import type { Subscription } from './jobs/job.js';
 import type { Notice } from './jobs/notices.js';
-import { ONCE, type Message, type Receipt } from './protocol/message.js';
+import { conflictOf, ONCE, type Message, type Receipt } from './protocol/message.js';
 import { IMPLICIT_QUEUE, TASK_QUEUE } from './protocol/queues.js';
 import { toOperation } from './protocol/schedules.js';
 import type {
@@ -118,8 +118,12 @@ class Capture {
     this.#restore = () => (producer.interceptor = previous);
     this.#timers = new CapturedTimers((item, task) => this.#store(eager, item, task));
     producer.interceptor = {
-      store: (message, { task, options }) =>
-        this.#store(eager, toItem(message), task, options.connection !== undefined),
+      store: (message, { task, options }) => {
+        const item = toItem(message);
+        const conflict = conflictOf(message, this.#duplicated(item)?.task);
+        if (conflict) throw conflict;
+        return this.#store(eager, item, task, options.connection !== undefined);
+      },
       timers: (...call) => this.#timers.respond(...call),
       steps: (...call) => this.#listing(...call),
       children: (uid, name) => structuredClone(this.#steps.get(this.#failed.get(uid)!)!.rowsOf(name)),
@@ -262,7 +266,7 @@ class Capture {
   async #store(eager: boolean, item: Item, task?: string, inTransaction = false): Promise<Receipt> {
     const { transactionId: id, jobId } = item;
     if (item.delayMs! > MAX_WAIT_MS) throw new BrokerError('a delay is at most 90 days (status 400)', 400);
-    const duplicate = item.debounceKey === undefined && this.#isDuplicate(item);
+    const duplicate = this.#duplicated(item) !== undefined;
     const predecessor = jobId === undefined ? undefined : this.#find(item.queue, jobId);
     const job = duplicate ? undefined : this.#add(item, task, inTransaction);
     if (job && predecessor) this.#predecessors.set(job, predecessor);
@@ -274,8 +278,10 @@ class Capture {
     return { id, jobId, duplicate: duplicate && !inTransaction };
   }
 
-  #isDuplicate({ queue, transactionId, jobId, partition }: Item): boolean {
-    return this.enqueued.some((job) => {
+  /** Returns the earlier job because of which a broker would drop this one. */
+  #duplicated({ queue, transactionId, jobId, partition, debounceKey }: Item): CapturedJob | undefined {
+    if (debounceKey !== undefined) return undefined;
+    return this.enqueued.findLast((job) => {
       const isOpen = !isFinished(job) && !this.#cancelled.has(job);
       const holdsId = jobId !== undefined && job.jobId === jobId && (isOpen || transactionId.startsWith(ONCE));
       return job.queue === queue && (holdsId || (job.id === transactionId && job.partition === partition));
@@ -448,6 +454,7 @@ class Capture {
       result,
       progress,
       data,
+      taskName: job.task,
       ...steps,
       errors,
       lastError: job.errors.at(-1),

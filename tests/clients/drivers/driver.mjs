@@ -59,9 +59,10 @@ async function batch(jobs) {
 }
 
 async function finish(step, job) {
-  const { attempt, partition, signal } = job;
+  const { attempt, partition } = job;
+  const signal = step.deaf ? undefined : job.signal; // a handler that holds it is told to stop
   while (step.gate && !opened.has(step.gate)) {
-    if (signal.aborted && !step.deaf) {
+    if (signal?.aborted) {
       emit('interrupted', { n: step.n, reason: signal.reason.interruption });
       throw signal.reason;
     }

@@ -70,7 +70,7 @@ async def hold_start() -> None:
 def is_held(job: Job, step: dict[str, Any]) -> bool:
     if not step.get("gate") or step["gate"] in opened:
         return False
-    if job.interruption and not step.get("deaf"):
+    if not step.get("deaf") and job.interruption:
         emit("interrupted", n=step["n"], reason=job.interruption)
         raise RuntimeError("interrupted")
     return True

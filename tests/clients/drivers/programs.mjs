@@ -161,6 +161,16 @@ class Interpreter {
     await sleep(10);
   }
 
+  /** Returns after the step's timeout. Unlike `job.signal`, the library's own property does not tell the step of it. */
+  async outlast() {
+    const { signal } = this.job.steps.functions;
+    while (!signal.aborted) await sleep(10);
+  }
+
+  async quit() {
+    while (!this.job.stopping && !this.job.signal.aborted) await sleep(10);
+  }
+
   async entry(method, name, ...rest) {
     this.report('reached', { name });
     try {
@@ -195,9 +205,11 @@ class Interpreter {
     if (outcome === 'deaf') await this.untilDeaf(`${name}#${n}`);
     if (outcome === 'pause') await this.until(`${name}#${n}`);
     if (outcome === 'withdraw') await this.withdraw();
-    if (outcome === 'overrun' || outcome === 'late') await this.overrun();
+    if (outcome === 'overrun') await this.overrun();
+    if (outcome === 'late') await this.outlast();
+    if (outcome === 'quit' || outcome === 'give up') await this.quit();
     this.report('left', { name, n, outcome });
-    if (outcome === 'declined' || outcome === 'overrun') throw new Declined(`${name}#${n}`, 402);
+    if (['declined', 'overrun', 'give up'].includes(outcome)) throw new Declined(`${name}#${n}`, 402);
     if (outcome === 'permanent') throw new PermanentError(`${name}#${n}`);
     if (outcome === 'postpone') throw new Postpone(node.postponeMs ?? 1);
     if (outcome === 'cancel') await this.cancel();

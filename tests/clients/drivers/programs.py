@@ -8,6 +8,7 @@ import hashlib
 import itertools
 import json
 import os
+import threading
 import time
 import weakref
 from contextlib import suppress
@@ -204,6 +205,16 @@ class Interpreter:
                 raise
         await self.pause(0.01)
 
+    async def outlast(self) -> None:
+        """Returns after the step's timeout. The base class's method does not tell the step."""
+        wait = partial(threading.Event.wait, self.job.interrupted)
+        await asyncio.to_thread(wait) if self.is_async else wait()
+
+    async def quit(self) -> None:
+        while not (self.job.stopping or self.job.interrupted):
+            with suppress(asyncio.CancelledError):
+                await self.pause(0.01)
+
     async def call(self, method, *arguments, **options):
         if self.is_async:
             return await getattr(self.job, f"{method}_async")(*arguments, **options)
@@ -251,13 +262,17 @@ class Interpreter:
                 await self.hold(f"{name}#{n}")
             if outcome == "withdraw":
                 await self.withdraw()
-            if outcome in ("overrun", "late"):
+            if outcome == "overrun":
                 await self.overrun()
+            if outcome == "late":
+                await self.outlast()
+            if outcome in ("quit", "give up"):
+                await self.quit()
         except asyncio.CancelledError:
             self.report("left", name=name, n=n, outcome="cancelled")
             raise
         self.report("left", name=name, n=n, outcome=outcome)
-        if outcome in ("declined", "overrun"):
+        if outcome in ("declined", "overrun", "give up"):
             raise Declined(f"{name}#{n}", 402)
         if outcome == "permanent":
             raise PermanentError(f"{name}#{n}")

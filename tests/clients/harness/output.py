@@ -9,7 +9,9 @@ from .modules import ModuleScenario
 PRELUDES = {"python": """
     import logging
     from dataclasses import asdict
-    log = logging.getLogger("shop")
+    from queen_broker import JobLogHandler
+    log, stored = logging.getLogger("shop"), JobLogHandler()
+    logging.root.addHandler(stored)
     log.setLevel("INFO")
     async def follow(job):
         try:

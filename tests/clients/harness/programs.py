@@ -17,7 +17,8 @@ def step(name, *first, retries=None, backoffMs=(0, 0), timeoutMs=None, **fields)
         errors `declined` and `permanent`, `postpone`, `halt` (hangs until it is interrupted),
         `cancel` (cancels its job), `unstorable`, and `native` (a value whose JSON form differs).
         `pause` waits for the gate `name#n`, and `withdraw` cancels its job and waits until the
-        worker knows. `overrun` fails a moment after the step's timeout, and `late` returns then.
+        worker knows. `overrun` fails a moment after the step's timeout, and `late` returns then
+        without having looked. `quit` returns once it sees that it should stop, and `give up` fails.
         `deaf` is like `pause`, but ignores every interruption.
         `postponeMs` is the delay of `postpone`.
     gate: The function waits until the test opens this gate, or a step or mark of this name has run.

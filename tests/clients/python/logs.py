@@ -1,9 +1,8 @@
 """What the worker prints and stores, with the usual ways to configure logging."""
 import sys
 from importlib import import_module
-from importlib.util import find_spec
 from textwrap import dedent
-from unittest import TestCase, skipUnless
+from unittest import TestCase
 
 from harness.output import OutputScenario
 
@@ -16,16 +15,15 @@ TASK = """
 """
 CONFIGURE = """
     import logging.config
-    def redact(record):
-        if "sesame" in record.msg:
-            record.msg = record.msg.replace("sesame", "***")
-        return True
     def configure(logger="shop", level="INFO", **more):
         private = {"()": lambda: lambda record: "sesame" not in record.getMessage()}
         console = {"class": "logging.StreamHandler", "filters": ["private"], "level": level}
+        job = {"class": "queen_broker.JobLogHandler", "filters": ["private"]}
+        logging.root.removeHandler(stored)
         logging.config.dictConfig({
-            "version": 1, "filters": {"private": private}, "handlers": {"console": console},
-            "loggers": {logger: {"handlers": ["console"], "level": "INFO"}}, **more})
+            "version": 1, "filters": {"private": private},
+            "handlers": {"console": console, "job": job},
+            "loggers": {logger: {"handlers": ["console", "job"], "level": "INFO"}}, **more})
 """
 
 
@@ -119,140 +117,35 @@ class Logs(OutputScenario):
         self.run_job("configure(); logging.getLogger('queen_broker').setLevel('CRITICAL')")
         self.assertNotIn("the job's own error", self.log())
 
-    def test_a_handler_that_is_not_on_the_loggers_chain_stores_nothing(self):
-        self.assertEqual(self.run_job("""
-            configure()
-            tracker, original = logging.FileHandler(os.devnull), logging.Logger.callHandlers
-            def call_handlers(logger, record):
-                original(logger, record)
-                tracker.handle(record)
-            logging.Logger.callHandlers = call_handlers
-        """), ["signed in"])
+    def test_a_worker_without_the_handler_on_a_logger_does_not_start(self):
+        for set_up in ("", "logging.handlers.QueueListener(None, stored)",
+                       "logging.root.addHandler(stored); app.on_start(reset)"):
+            worker = self.work(python=dedent("""
+                import logging.config
+                logging.root.removeHandler(stored)
+                def reset(): logging.config.dictConfig({"version": 1, "root": {"handlers": []}})
+            """) + set_up + dedent(TASK))
+            self.assertEqual(worker.wait(60), 1)
+        self.assertEqual(self.log().count("error: store_logs needs a JobLogHandler"), 3)
 
-    @skipUnless(find_spec("sentry_sdk"), "Sentry is not installed")
-    def test_nor_does_sentry(self):
-        self.assertEqual(self.run_job("""
-            import sentry_sdk
-            configure()
-            sentry_sdk.init(auto_enabling_integrations=False)
-        """), ["signed in"])
-
-    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
-    def test_the_copy_of_a_filter_wins(self):
-        self.assertEqual(self.run_job("""
-            def clean(record):
-                text = record.getMessage().replace("sesame", "***")
-                return logging.makeLogRecord({**vars(record), "msg": text})
-            log.addHandler(logging.FileHandler(os.devnull))
-            log.handlers[0].addFilter(clean)
-        """), ["signed in", "password=***"])
-
-    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
-    def test_a_copy_that_still_has_the_secret_does_not_win(self):
-        self.assertEqual(self.run_job("""
-            import copy
-            for each in copy.copy, redact, copy.copy:
-                log.addHandler(logging.FileHandler(os.devnull))
-                log.handlers[-1].addFilter(each)
-        """), ["signed in", "password=***"])
-
-    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
-    def test_a_copy_that_only_adds_to_the_line_does_not_win(self):
-        self.assertEqual(self.run_job("""
-            def for_audit(record):
-                return logging.makeLogRecord({**vars(record), "msg": record.msg + " card=4111"})
-            log.addHandler(logging.FileHandler(os.devnull))
-            log.handlers[0].addFilter(for_audit)
-        """), ["signed in", "password=sesame"])
-
-    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
-    def test_a_copy_that_replaces_a_secret_with_another_stores_neither(self):
-        self.assertEqual(self.run_job("""
-            def for_audit(record):
-                text = record.msg.replace("sesame", "of ada")
-                return logging.makeLogRecord({**vars(record), "msg": text})
-            log.addHandler(logging.FileHandler(os.devnull))
-            log.handlers[0].addFilter(for_audit)
-        """), ["signed in", "password=*** ***"])
-
-    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
-    def test_a_redacted_traceback_wins_over_an_earlier_copy(self):
-        lines = self.run_job("""
-            import copy
-            def add_error(record):
-                record.exc_info = OSError, OSError("the key is swordfish"), None
-                return True
-            def redact_error(record):
-                record.exc_text = "OSError: the key is ***"
-                return True
-            log.addFilter(add_error)
-            for each in copy.copy, redact_error:
-                log.addHandler(logging.FileHandler(os.devnull))
-                log.handlers[-1].addFilter(each)
-            log.propagate = False
-            log.addHandler(logging.FileHandler(os.devnull))
+    def test_logging_stays_as_it_is(self):
+        self.work(python="""
+            methods = lambda: (logging.Logger.callHandlers, logging.Handler.handle)
+            original = methods()
+            app.task(queue=queue, name="compare", track=True)(lambda: methods() == original)
         """)
-        self.assertEqual(lines[0], "signed in\nOSError: the key is ***")
-
-    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
-    def test_a_copy_from_the_commands_handler_wins_although_it_skips_the_line(self):
-        self.assertEqual(self.run_job("""
-            import copy
-            def clean(record):
-                redact(record := copy.copy(record))
-                return record
-            log.addHandler(logging.StreamHandler())
-            app.on_start(lambda: logging.root.handlers[0].addFilter(clean))
-        """), ["signed in", "password=***"])
+        self.enqueue("compare", "j")
+        self.assertIs(self.finished("j")["result"], True)
 
     def test_the_commands_handler_is_a_plain_stream_handler(self):
-        self.assertEqual(self.run_job("""
-            app.on_start(lambda: [each.addFilter(redact) for each in logging.root.handlers
-                                  if type(each) is logging.StreamHandler])
-        """), ["signed in", "password=***"])
-
-    def test_a_handler_may_pass_a_new_record_to_another(self):
-        self.assertEqual(self.run_job("""
-            class Outer(logging.Handler):
-                def handle(self, record):
-                    text = record.getMessage().replace("sesame", "***")
-                    logging.FileHandler(os.devnull).handle(logging.makeLogRecord({"msg": text}))
-            log.addHandler(Outer())
-        """), ["signed in", "password=***"])
-
-    @skipUnless(sys.version_info >= (3, 12), "a filter cannot return a copy")
-    def test_redacted_arguments_win_over_an_earlier_copy(self):
-        lines = self.run_job("""
-            def add_key(record):
-                record.msg, record.args = "key=%(key)s", {"key": "swordfish"}
-                return True
-            def render(record):
-                return logging.makeLogRecord({"msg": record.getMessage()})
-            def redact_key(record):
-                record.args["key"] = "***"
-                return True
-            log.addFilter(add_key)
-            for each in render, redact_key:
-                log.addHandler(logging.FileHandler(os.devnull))
-                log.handlers[-1].addFilter(each)
+        self.run_job("""
+            def add_filter():
+                [console] = [each for each in logging.root.handlers
+                             if type(each) is logging.StreamHandler]
+                console.addFilter(lambda record: "sesame" not in record.getMessage())
+            app.on_start(add_filter)
         """)
-        self.assertEqual(lines, ["key=***"] * 2)
-
-    def test_a_handler_may_pass_a_redacted_copy_to_another(self):
-        self.assertEqual(self.run_job("""
-            import copy
-            class Outer(logging.Handler):
-                def handle(self, record):
-                    redact(record := copy.copy(record))
-                    logging.FileHandler(os.devnull).handle(record)
-            log.addHandler(Outer())
-        """), ["signed in", "password=***"])
-
-    def test_a_filter_on_the_commands_handler_redacts_a_line_that_it_skips(self):
-        self.assertEqual(self.run_job("""
-            log.addHandler(logging.StreamHandler())
-            app.on_start(lambda: logging.root.handlers[0].addFilter(redact))
-        """), ["signed in", "password=***"])
+        self.assert_printed(1, 0)
 
     def test_a_handler_may_be_a_mock(self):
         self.run_job("""
@@ -290,18 +183,6 @@ class Logs(OutputScenario):
         self.enqueue("kept", "j")
         self.assertEqual(self.finished("j")["result"], [False, False])
         self.assert_printed(1, 0)
-
-    def test_a_line_below_the_level_of_every_handler_is_not_formatted(self):
-        self.run_job("""
-            class Costly:
-                def __str__(self):
-                    return str(os.write(2, b"it was formatted"))
-            quiet = logging.getLogger("quiet")
-            quiet.propagate, quiet.handlers = False, [logging.Handler(50), logging.Handler(50)]
-            log.addFilter(lambda record: quiet.error("%s", Costly()) or True)
-        """)
-        self.assert_printed(1, 1)
-        self.assertNotIn("it was formatted", self.log())
 
     def test_a_stream_handler_needs_no_stream(self):
         self.assertEqual(len(self.run_job("""

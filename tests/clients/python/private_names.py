@@ -72,15 +72,6 @@ class Programs(OutputScenario):
             app.on_start(lambda: None)
         """)
 
-    def test_no_line_is_stored_if_logging_has_changed(self):
-        self.run_job("""
-            original = logging.Logger.callHandlers
-            logging.Logger.callHandlers = lambda self, record, more: original(self, record)
-            logging.Logger.handle = lambda self, record: self.callHandlers(record, None)
-        """)
-        self.assertEqual(self.broker.call(self.job_path("j") + "/log")["lines"], [])
-        self.assertEqual([self.log().count(each) for each in ("hello", WARNING)], [1, 1])
-
     def test_a_job_is_sent_after_the_commit_if_django_stores_its_callbacks_differently(self):
         self.check_pushes(DJANGO % "", """
             callbacks, wrapper = [], type(transaction.get_connection())

@@ -165,7 +165,7 @@ class StepValues(unittest.TestCase):
 
     def test_a_timeout_waits_for_the_thread_of_an_async_step(self) -> None:
         def charge() -> bool:
-            return current_job().interrupted.wait()
+            return threading.Event.wait(current_job().interrupted)  # which does not tell the step
 
         async def hang() -> None:
             await asyncio.gather(asyncio.to_thread(charge))

@@ -32,16 +32,13 @@ LOOPS = """
 class Traps(ModuleScenario):
     language = "python"
 
-    def test_the_truth_of_interrupted_stays_and_gets_one_warning(self):
+    def test_interrupted_is_false_until_it_is_set(self):
         self.create_queue()
         self.work(python=LOOPS)
         self.enqueue("careful", "careful")
         self.assertIs(self.finished("careful")["result"], False)
-        self.assertNotIn("is_set", self.log())
-        for job_id in "ab":
-            self.enqueue("careless", job_id)
-            self.assertIs(self.finished(job_id)["result"], True)
-        self.assertEqual(self.log().count("job.interrupted.is_set()"), 1)
+        self.enqueue("careless", "careless")
+        self.assertIs(self.finished("careless")["result"], False)
 
     def test_an_enqueue_does_not_wait_behind_the_polls_for_results(self):
         # The server reports only its version, so the polls keep their permits.

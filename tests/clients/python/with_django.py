@@ -56,6 +56,11 @@ class Django(WorkerCase):
         proxy.inject("resources", [(401, {}, {"error": "expired", "code": "unauthorized"})])
         self.assertEqual(self.errors_of_commit(URL=proxy.url), ["BrokerError"])
 
+    def test_the_id_of_another_task_raises_after_the_commit(self) -> None:
+        self.run_django("blog.scripts", "commit_with_the_id_of_another_task",
+                        queen={"SHARED_DATABASE": False})
+        self.assertEqual(self.events.wait("raised")[0]["error"], "IdConflictError")
+
     def errors_of_commit(self, **queen: object) -> list[str]:
         self.run_django("blog.scripts", "commit_with_a_failing_send",
                         queen={"SHARED_DATABASE": False, **queen})

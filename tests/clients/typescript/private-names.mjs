@@ -37,45 +37,19 @@ function assertOneWarning({ warnings }, pattern) {
   assert.match(warnings[0], pattern);
 }
 
-/** A logger that publishes its lines as pino does. `changes` is the source of members that replace those of its event. */
-const pino = (changes) => `
-  import { channel } from 'node:diagnostics_channel';
-  const HOOKS = Symbol.for('pino.hooks');
-  const streamWrite = (line) => line.replace('sesame', '***');
-  console.info = (msg) => channel('tracing:pino_asJson:end').publish({
-    instance: { [HOOKS]: { streamWrite } }, arguments: [{}, msg, 30], result: JSON.stringify({ msg }), ${changes}
-  });`;
-const LOGS = "console.info('open sesame'); console.log('plain');";
-
-const CHANGED_PINO = {
-  'its hooks are missing': ['instance: {}', /pino\.hooks/],
-  'its hooks are a map': ["instance: { [HOOKS]: new Map([['streamWrite', streamWrite]]) }", /pino\.hooks/],
-  'its hook is a list': ['instance: { [HOOKS]: { streamWrite: [streamWrite] } }', /pino\.hooks/],
-  'its hook has another name': ['instance: { [HOOKS]: { beforeWrite: streamWrite } }', /pino\.hooks/],
-  'its event has no logger': ['instance: undefined', /pino\.hooks/],
-  'its event has no line': ['result: undefined', /pino_asJson/],
-  'its event has other arguments': ['arguments: [30, {}, msg]', /pino_asJson/],
-  'its hook returns no JSON': ["instance: { [HOOKS]: { streamWrite: () => 'text' } }", /not a JSON object/],
-};
-
 const registerOpenTelemetry = (parts) => `globalThis[Symbol.for('opentelemetry.js.api.1')] = ${parts};`;
 const RECEIVE = `await job.step('send', () => app.job(job.queue, job.jobId).send('topic', 'message'));
   return (await job.receive('first', 'topic')).value;`;
 const STEP = "return job.step('step', () => 1);";
 
 export default function () {
-  it("stores pino's line after its hook, without a warning", async (t) => {
-    const { lines, warnings } = await runJobs(t, pino(''), LOGS);
+  it('stores a line of console that goes through pino once, after its redaction', async (t) => {
+    const setUp = `import { createRequire } from 'node:module';
+      const { storePinoLine } = createRequire(import.meta.url)('queen-broker'); // another copy of the library
+      console.info = (msg) => storePinoLine(JSON.stringify({ msg }).replace('sesame', '***'));`;
+    const { lines, warnings } = await runJobs(t, setUp, "console.info('open sesame'); console.log('plain');");
     assert.deepEqual([lines, warnings], [['open ***', 'plain', 'open ***', 'plain'], []]);
   });
-
-  for (const [change, [members, warning]] of Object.entries(CHANGED_PINO)) {
-    it(`stores no line of pino, not even through console, if ${change}`, async (t) => {
-      const ran = await runJobs(t, pino(members), LOGS);
-      assert.deepEqual(ran.lines, ['plain', 'plain']);
-      assertOneWarning(ran, warning);
-    });
-  }
 
   it('runs jobs if console is frozen', async (t) => {
     const ran = await runJobs(t, 'Object.freeze(console);', `console.log('plain'); ${STEP}`);

@@ -7,6 +7,7 @@ import { basename } from 'node:path';
 import { it } from 'node:test';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
+import { storePinoLine } from 'queen-broker';
 import { checkBlocking } from './blocking.mjs';
 import { APPLICATION, broker, createApp, createFolder, LIBRARY, ROOT, WORK } from './support.mjs';
 import { secureBroker } from './surroundings.mjs';
@@ -84,7 +85,7 @@ export default function () {
         redact: ['password'],
         base: null,
         timestamp: false,
-        hooks: { streamWrite: (line) => line.replace('key', '***') },
+        hooks: { streamWrite: (line) => storePinoLine(line.replace('key', '***')) },
       },
       { write: (line) => written.push(line) },
     );
@@ -108,7 +109,7 @@ export default function () {
 
   for (const options of [{ errorKey: 'error' }, { nestedKey: 'data' }, { errorKey: 'error', nestedKey: 'data' }]) {
     it(`stores the redacted stack and no other field with pino's ${Object.keys(options).join(' and ')}`, async (t) => {
-      const hooks = { streamWrite: (line) => line.replaceAll('sesame', '***') };
+      const hooks = { streamWrite: (line) => storePinoLine(line.replaceAll('sesame', '***')) };
       const log = load('pino')({ ...options, hooks }, { write() {} }).child({ user: { name: 'ada' } });
       const error = Object.assign(new Error('hung up'), { stack: 'the stack of sesame', card: '4242' });
       const app = createApp(t, { storeLogs: true });
@@ -127,14 +128,16 @@ export default function () {
     });
   }
 
-  it("stores a stack that pino's serializer has split into lines", async (t) => {
+  it("stores a stack that pino's serializer has split into lines, and a level by its name", async (t) => {
     const serializers = { err: () => ({ stack: ['at one', 'at two'] }) };
-    const log = load('pino')({ serializers }, { write() {} });
+    const formatters = { level: (level) => ({ level }) };
+    const log = load('pino')({ serializers, formatters, hooks: { streamWrite: storePinoLine } }, { write() {} });
     const app = createApp(t, { storeLogs: true });
     const task = app.task('noisy', { queue: await broker.queue(), track: true }, () => log.error(new Error('hung up')));
     const handle = await task.enqueue({});
     await app.work({ drain: true });
-    assert.equal((await handle.logs()).find(({ event }) => !event).text, 'hung up\nat one,at two');
+    const { level, text } = (await handle.logs()).find(({ event }) => !event);
+    assert.deepEqual([level, text], ['error', 'hung up\nat one,at two']);
   });
 
   it("runs only the newest code under Vite, with the manual's recipe", async (t) => {

@@ -12,6 +12,7 @@ from .errors import (
     BrokerError,
     BufferFullError,
     ChildFailedError,
+    IdConflictError,
     Interrupted,
     JobFailedError,
     JobNotFoundError,
@@ -34,6 +35,7 @@ from .jobs.job import Interruption, Job, ReceivedMessage, Signal, current_job
 from .jobs.notices import FailedJob, InvokedChild
 from .jobs.steps.children import ChildOutcome, Children
 from .jobs.steps.races import Winner
+from .jobs.stored_log import JobLogHandler
 from .protocol.limits import Limit
 from .protocol.message import Call, Debounce, NewJob, Receipt
 from .version import __version__
@@ -42,12 +44,12 @@ from .worker import Worker
 __all__ = [
     "App", "ArgumentError", "Batch", "BrokerError", "BufferFullError", "Call", "ChildCounts",
     "ChildFailedError", "ChildOutcome", "Children", "DeadLetter", "Debounce", "FailedJob",
-    "FoundJob", "Group", "GroupCounts", "Interrupted", "Interruption", "InvokedChild", "Job",
-    "JobFailedError", "JobHandle", "JobNotFoundError", "JobState", "JobStatus", "Limit",
-    "ListedJob", "LogLine", "LostResultError", "NewJob", "OutputEntry", "PartialEnqueueError",
-    "PermanentError", "Postpone", "QueenError", "Queue", "QueueCounts", "Receipt",
-    "ReceivedMessage", "Removal", "Retry", "Schedules", "Signal", "StepError", "StepOverrunError",
-    "StepTimeoutError", "StoredSchedule", "Task", "TaskDefaults", "Throttled", "UnavailableError",
-    "UnreadMessage", "ValidationError", "WaitTimeoutError", "Winner", "Worker", "WorkerInfo",
-    "__version__", "current_job",
+    "FoundJob", "Group", "GroupCounts", "IdConflictError", "Interrupted", "Interruption",
+    "InvokedChild", "Job", "JobFailedError", "JobHandle", "JobLogHandler", "JobNotFoundError",
+    "JobState", "JobStatus", "Limit", "ListedJob", "LogLine", "LostResultError", "NewJob",
+    "OutputEntry", "PartialEnqueueError", "PermanentError", "Postpone", "QueenError", "Queue",
+    "QueueCounts", "Receipt", "ReceivedMessage", "Removal", "Retry", "Schedules", "Signal",
+    "StepError", "StepOverrunError", "StepTimeoutError", "StoredSchedule", "Task", "TaskDefaults",
+    "Throttled", "UnavailableError", "UnreadMessage", "ValidationError", "WaitTimeoutError",
+    "Winner", "Worker", "WorkerInfo", "__version__", "current_job",
 ]

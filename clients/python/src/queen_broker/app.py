@@ -111,7 +111,7 @@ class App(_Parts):
     track: Tracks every task that does not say `track=False`.
     task_defaults: Options for every task and workflow that does not give its own.
     guess_races: If False, only `Job.race` withdraws a losing `receive`. New programs should set it.
-    store_logs: Stores what the handlers of tracked jobs log through `logging`, with each job.
+    store_logs: Stores what tracked jobs log to a `JobLogHandler`. A worker needs such a handler.
     """
 
     if TYPE_CHECKING:
@@ -270,10 +270,11 @@ class App(_Parts):
         def declare(function: Callable[P, R]) -> Task[P, R, Any]:
             signature = Signature(_any_arguments) if batch else Signature(function)
             task_name = name or function.__name__
+            names = (task_name, *aliases)
 
             def enqueued(queue: str, receipt: Receipt) -> Receipt | JobHandle[Any]:
                 if track and receipt.job_id:
-                    return self._handle(queue, receipt.job_id, receipt, signature.result)
+                    return self._handle(queue, receipt.job_id, receipt, signature.result, names)
                 return receipt
 
             arguments = Arguments(signature, is_workflow)
@@ -285,12 +286,12 @@ class App(_Parts):
                 no_retry_on=fatal, at_most_once=at_most_once, interruptible=interruptible,
                 warnings=self._warnings, find_job=self.job, batch=batch,
                 guesses_races=self._guess_races, resume_priority=resume_priority,
-                function=function, check_args=lambda args: task._arguments((), args))
+                check_args=lambda args: task._arguments((), args))
             queues = [queue, *other_queues]
-            task: Task[P, R, Any] = Task(task_name, queues, function, signature, handler, key,
+            task: Task[P, R, Any] = Task(names, queues, function, signature, handler, key,
                                          self._registry, self._producer, enqueued, delay)
             for each in dict.fromkeys([*queues, *(() if remote else former_queues)]):
-                self._registry.add_task(each, [task_name, *aliases], handler, remote)
+                self._registry.add_task(each, names, handler, remote)
                 self._registry.queue(each).keyed |= key is not None and each in queues
             self._registry.moves += [(task_name, former, target) for target in queues
                                      for former in former_queues if former not in queues]
@@ -361,8 +362,7 @@ class App(_Parts):
             handler = Handler(
                 _with_batch(function) if batch else function, inspect.iscoroutinefunction(function),
                 limit("timeout", timeout), retries=retries, backoff=backoff, group=group,
-                warnings=self._warnings, batch=batch, guesses_races=self._guess_races,
-                function=function)
+                warnings=self._warnings, batch=batch, guesses_races=self._guess_races)
             self._registry.require_no_worker(f"a consumer of queue {queue}")
             self._registry.consumers.append(
                 Subscription(queue, group, handler, start=position, has_batches=bool(batch)))
@@ -385,8 +385,7 @@ class App(_Parts):
                 function, inspect.iscoroutinefunction(function), limit("timeout", timeout),
                 stores_result=True, retries=retries, backoff=backoff,
                 expires=None if expires is None else limit("expires", expires),
-                warnings=self._warnings, find_job=self.job, guesses_races=self._guess_races,
-                function=function))
+                warnings=self._warnings, find_job=self.job, guesses_races=self._guess_races))
             return function
 
         return declare

@@ -62,8 +62,12 @@ class PartialEnqueueError(QueenError):
                 f"the first to fail is jobs[{first}]: {describe(self.failed[first])}")
 
 
+class IdConflictError(QueenError):
+    """The job was not stored, because a job of another task has its `id` or `job_id`."""
+
+
 class JobNotFoundError(QueenError):
-    """The broker does not know the job: it was never tracked, or its retention has passed."""
+    """The job was never tracked, its retention has passed, or another task has reused its id."""
 
 
 class JobFailedError(QueenError):

@@ -44,7 +44,12 @@ export class BufferFullError extends QueenError {
   override name = 'BufferFullError';
 }
 
-/** The broker does not know the job: it was never tracked, or its retention has passed. */
+/** The job was not stored, because a job of another task has its `id` or `jobId`. */
+export class IdConflictError extends QueenError {
+  override name = 'IdConflictError';
+}
+
+/** The job was never tracked, its retention has passed, or another task has reused its id. */
 export class JobNotFoundError extends QueenError {
   override name = 'JobNotFoundError';
 }
@@ -224,6 +229,7 @@ fixNames({
   BufferFullError,
   ChildFailedError,
   EncryptionError,
+  IdConflictError,
   JobFailedError,
   JobNotFoundError,
   LostResultError,

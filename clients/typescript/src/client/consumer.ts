@@ -32,7 +32,6 @@ export function toConsumer(
   const policy = { ...toPolicy(options), batch: toBatchLimits(options.batch) };
   const declared: Handler = {
     run: (job) => handle((job.batch ? [...job.batch] : job) as never),
-    declared: handle,
     policy,
   };
   const { backoffMs = [TASK_QUEUE.retryDelay, TASK_QUEUE.retryDelayMax] as const } = policy;

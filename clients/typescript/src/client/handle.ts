@@ -5,10 +5,11 @@ import { checkInteger, checkRange, JobFailedError, JobNotFoundError, WaitTimeout
 import { checkOptions, type Table } from '../base/options.js';
 import { requireUnchanged } from '../base/round-trip.js';
 import { MAX_TIMER_MS, now, pause } from '../base/time.js';
+import { currentJob } from '../jobs/current-job.js';
 import type { Call } from '../jobs/steps/api.js';
 import { isEnvelope } from '../jobs/task-queue.js';
 import type { RequestOptions } from '../protocol/http/transport.js';
-import { checkJobId, checkName, toStart, toStored, type Receipt } from '../protocol/message.js';
+import { checkJobId, checkName, isOtherTask, toStart, toStored, type Receipt } from '../protocol/message.js';
 import { toLine, type LogLine, type OutputEntry } from '../protocol/output.js';
 import { readResult } from '../protocol/results.js';
 import {
@@ -22,7 +23,6 @@ import {
   type UnreadMessage,
 } from '../protocol/status.js';
 import type { Producer } from './producer.js';
-import { waitsEnd } from './waits-end.js';
 
 // These are guesses.
 const MAX_WAIT_MS = 10_000;
@@ -30,6 +30,8 @@ const FIRST_PAUSE_MS = 25;
 const MAX_PAUSE_MS = 1000;
 /** How long after its timeout `result` still waits for a broker. */
 const LAST_RESPONSE_MS = 1000;
+/** How long a handler waits for a job of its own queue to start, before a warning. */
+const START_MS = 3000;
 
 /** The options of `JobHandle.result`. */
 export interface ResultOptions {
@@ -93,6 +95,10 @@ export class JobHandle<Result = unknown> {
   readonly #producer: Producer;
   /** The receipt of a staged job, until a broker has reported the job. */
   #staged?: Receipt;
+  /** The name and the aliases of the task that has enqueued the job, if that is known. */
+  readonly #names?: readonly string[];
+  /** When to warn of a deadlock. A loop with short timeouts counts as one wait. */
+  #warnsAt?: number;
 
   /** @internal */
   constructor(
@@ -100,10 +106,12 @@ export class JobHandle<Result = unknown> {
     readonly queue: string,
     readonly jobId: string,
     receipt?: Receipt,
+    names?: readonly string[],
   ) {
     checkJobId(jobId);
     this.duplicate = receipt?.duplicate ?? false;
     this.#producer = producer;
+    this.#names = names;
     if (receipt?.stagedAt) this.#staged = receipt;
   }
 
@@ -121,7 +129,10 @@ export class JobHandle<Result = unknown> {
     const { timeoutMs = Infinity, signal } = checkOptions('result', options, RESULT);
     const limited = timeoutMs !== Infinity;
     if (limited) checkRange('timeoutMs', timeoutMs, 0, MAX_TIMER_MS - LAST_RESPONSE_MS);
-    return this.#abortable([signal, waitsEnd.getStore()?.signal], (wait) => {
+    const job = currentJob.getStore();
+    const caller = job?.hasEnded ? undefined : job;
+    this.#warnsAt = caller?.queue === this.queue ? (this.#warnsAt ?? now() + START_MS) : Infinity;
+    return this.#abortable([signal, caller?.waitsEnd], (wait) => {
       const giveUp = () =>
         wait.abort(new WaitTimeoutError(`no broker reported the state of ${this.toString()} in time`));
       const timer = limited ? setTimeout(giveUp, timeoutMs + LAST_RESPONSE_MS) : undefined;
@@ -253,13 +264,14 @@ export class JobHandle<Result = unknown> {
   async #change(action: JobAction, details?: JobRequest): Promise<JobStatus<Result>> {
     const options = this.#producer.requestOptions();
     await this.#untilQueued(options.deadline, options);
+    if (this.#names) await this.#request('read', options); // this throws before the job of another task is changed
     return this.#request(action, { ...options, ...details });
   }
 
   async #waitForResult(until: number, signal: AbortSignal): Promise<Result> {
     await this.#untilQueued(until, { signal });
     for (;;) {
-      const waitMs = Math.ceil(Math.max(Math.min(until - now(), MAX_WAIT_MS), 0));
+      const waitMs = Math.ceil(Math.max(Math.min(until - now(), this.#warnsAt! - now(), MAX_WAIT_MS), 0));
       const { state, held, result, lastError } = await this.#request('read', { waitMs, signal });
       if (state === 'completed') return readResult(this.jobId, result) as Result;
       if (state === 'dead' || (state === 'cancelled' && !held) || state === 'removed') {
@@ -268,8 +280,18 @@ export class JobHandle<Result = unknown> {
           state,
         );
       }
+      if (now() >= this.#warnsAt!) this.#checkForDeadlock(state);
       if (now() >= until) throw new WaitTimeoutError(`${this.toString()} is still ${held ? 'running' : state}`);
     }
+  }
+
+  #checkForDeadlock(state: JobStatus['state']): void {
+    this.#warnsAt = state === 'waiting' ? Infinity : now() + MAX_WAIT_MS;
+    if (state !== 'waiting') return;
+    this.#producer.log.warn(
+      `${currentJob.getStore()?.toString()} holds a slot while it waits for job ${this.jobId} of the same queue, which has ` +
+        'not started. If such jobs hold all slots, that is a deadlock; use `invoke` in a workflow instead',
+    );
   }
 
   /** Polls, because a broker cannot wait for a job that it does not know. */
@@ -290,6 +312,11 @@ export class JobHandle<Result = unknown> {
     const { finishedAt } = status;
     // Until a staged job arrives, the broker reports the finished job that had its id before.
     if (staged && job.transactionId !== staged.id && finishedAt && +finishedAt < staged.stagedAt!) return STAGED;
+    if (isOtherTask(job.taskName, this.#names)) {
+      throw new JobNotFoundError(
+        `${this.toString()} is now a job of task ${job.taskName}, and not of ${this.#names![0]}; put the task's name in the job id`,
+      );
+    }
     this.#staged = undefined;
     return isEnvelope(job.data) ? { ...status, args: job.data.args } : status;
   }

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { hasStatus, QueenError } from '../base/errors.js';
 import { listOf } from '../protocol/http/shapes.js';
 import type { Transport } from '../protocol/http/transport.js';
-import type { Message, Receipt } from '../protocol/message.js';
+import { conflictOf, type Message, type Receipt } from '../protocol/message.js';
 import { sendHalves, takeBatch } from '../protocol/request-size.js';
 
 /** A guess, far below the broker's limit. */
@@ -22,6 +22,8 @@ interface Entry {
 interface PushResult {
   status: 'queued' | 'duplicate' | 'buffered' | 'error' | 'failed';
   error?: string;
+  /** The task of the first job, for a duplicate. */
+  taskName?: string;
 }
 
 export class Outbox {
@@ -76,11 +78,13 @@ export class Outbox {
       const expect = listOf(batch.length, 'status');
       const results = await this.#transport.request<PushResult[]>('push', { body, deadline, expect });
       const failed = batch.filter((entry, index) => {
-        const { status } = results[index]!;
+        const { status, taskName } = results[index]!;
         if (status === 'error' || status === 'failed') return true;
         const { id, jobId } = entry.message;
         const stagedAt = status === 'buffered' ? Date.now() : undefined;
-        entry.resolve({ id, duplicate: status === 'duplicate', jobId, stagedAt });
+        const conflict = conflictOf(entry.message, taskName);
+        if (conflict) entry.reject(conflict);
+        else entry.resolve({ id, duplicate: status === 'duplicate', jobId, stagedAt });
         return false;
       });
       if (failed.length === batch.length) throw new QueenError(`the push failed: ${results[0]?.error}`);

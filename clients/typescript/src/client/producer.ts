@@ -104,16 +104,17 @@ export class Producer {
     return this.transport.request(path, request);
   }
 
+  /** For a task's job, `names` has the name of the task, followed by its aliases. */
   async push(
     queue: string,
     payload: unknown,
     options: Checked<PushOptions>,
-    task?: string,
+    names?: readonly string[],
     track = false,
   ): Promise<Receipt> {
-    const job = toOutgoing(queue, payload, options, task);
+    const job = toOutgoing(queue, payload, options, names?.[0]);
     const pushed = this.#registry.aroundEnqueue.call(job, () => {
-      const message = encode(job, track);
+      const message = encode(job, track, names);
       const { connection } = job.options;
       this.#registry.isInUse ||= !this.interceptor;
       if (connection) return this.#stage(connection, message, job);

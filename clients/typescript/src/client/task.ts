@@ -132,6 +132,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
   readonly #registry: Registry;
   readonly #producer: Producer;
   readonly #queues: readonly string[];
+  readonly #names: readonly string[];
   readonly #hooks: DeclaredHook[] = [];
 
   /** @internal */
@@ -157,6 +158,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
       );
     }
     this.queue = queue;
+    this.#names = [name, ...aliases];
     this.#options = options;
     this.#registry = registry;
     this.#producer = producer;
@@ -175,7 +177,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
       return payload.args;
     };
     const workflow = classes && { errors: classes, resumePriority: options.resumePriority, toArgs };
-    const handler = handle && { ...toHandler(name, handle, options, workflow), declared: handle };
+    const handler = handle && toHandler(name, handle, options, workflow);
     const declared = { name, aliases, handler, schema: options.schema, hooks: this.#hooks };
     const current = [queue, ...otherQueues];
     registry.addTask(declared, this.#queues, key ? current : []);
@@ -199,8 +201,8 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     const mayWait = track || options.jobId !== undefined || options.delayMs || options.at || options.debounce;
     const { queue, payload, partition, checked } = this.#wrap(args, options, mayWait ? Date.now() : undefined);
     if (checked) await checked;
-    const receipt = await this.#producer.push(queue, payload, toPushOptions(options, partition), this.name, track);
-    return (track ? new JobHandle(this.#producer, queue, receipt.jobId!, receipt) : receipt) as Enqueued;
+    const receipt = await this.#producer.push(queue, payload, toPushOptions(options, partition), this.#names, track);
+    return (track ? new JobHandle(this.#producer, queue, receipt.jobId!, receipt, this.#names) : receipt) as Enqueued;
   }
 
   /** Describes a job for `job.children`, `job.invoke` or `JobHandle.send` to start. */

@@ -1,9 +1,9 @@
 // Runs a command for each job.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { describe } from '../base/errors.js';
 import { defaultLogger } from '../base/logger.js';
 import { PermanentError, Throttled, type RunningJob } from '../index.js';
+import type { Attempt } from '../jobs/attempt.js';
 import { Output, toInput } from './exchange.js';
 import { problemOfScript } from './executable.js';
 import { copyToLog, printable } from './log.js';
@@ -43,20 +43,16 @@ export class Command {
       const problem = problemOfScript(name);
       throw problem ? new CommandError(problem, { cause }) : cause;
     });
-    const ended = this.#groups.supervise(child, job.signal); // before the command has its job
+    // Only SIGTERM tells a command to stop. A read of `job.signal` would also count after the command has exited.
+    const { attemptSignal } = job as Attempt;
+    const ended = this.#groups.supervise(child, attemptSignal); // before the command has its job
     const [output, errors] = [new Output(child.stdout), new Output(child.stderr)];
     copyToLog(child.stderr, this.#namesJobs ? `${subject}: ` : '');
     child.stdin.on('error', () => undefined).end(toInput(job)); // a command need not read its input
     const wasInterrupted = await ended;
     const { exitCode, signalCode } = child;
-    if (exitCode === 0 && wasInterrupted) {
-      defaultLogger.warn(
-        `${subject}: ${name} exited with status 0 after SIGTERM (${describe(job.signal.reason)}), ` +
-          'which means that its work is done; if it is not, the command must exit with another status',
-      );
-    }
-    if (exitCode === 0) return output.result;
-    job.signal.throwIfAborted();
+    if (exitCode === 0 && !(wasInterrupted && (job as Attempt).unfinishedBy)) return output.result;
+    attemptSignal.throwIfAborted();
     if (exitCode === THROTTLED) throw Throttled.fromRetryAfter(output.text);
     const message = `${name} ended with ${signalCode ?? `status ${exitCode}`}: ${excerptOf(errors, output)}`;
     throw new (exitCode === GIVE_UP ? PermanentError : CommandError)(message);

@@ -12,6 +12,7 @@ import { checkOptions, type AnyTable, type Checked } from '../base/options.js';
 import { requireUnchanged } from '../base/round-trip.js';
 import { idempotencyKey, type MessageIds, type Resets } from '../protocol/identity.js';
 import { RENEW, type StepLink, type StepRequest, type StepResponse } from '../protocol/steps.js';
+import { Awareness, isBystander } from './awareness.js';
 import {
   EMIT,
   Interrupted,
@@ -81,7 +82,7 @@ export function isFirstStart({ deliveryAttempt, hasSteps }: PoppedMessage): bool
 }
 
 /** The fields of an `Attempt` as plain data, which the worker can send to a child process. */
-export type JobData = Omit<Job, 'signal' | 'enqueuedAt' | 'idempotencyKey' | 'batch' | keyof JobSteps> &
+export type JobData = Omit<Job, 'signal' | 'stopping' | 'enqueuedAt' | 'idempotencyKey' | 'batch' | keyof JobSteps> &
   Pick<
     Attempt,
     | 'messageId'
@@ -158,7 +159,12 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   declare emitted?: { queue: string; payload: string; options: EmitOptions; item?: string }[];
   /** Whether the handler has returned or thrown. `emit` and `fail` are then rejected. */
   hasEnded = false;
-  stopping?: Interruption;
+  /** The value of `stopping`. The library reads this field, because a read of that property tells the handler. */
+  stopReason?: Interruption;
+  /** What the handler knows outside its steps. It is created when it reads `signal`, or sees `stopping`. */
+  awareness?: Awareness;
+  /** A signal that ends the handler's calls of `handle.result`. Only a job in a child process has one. */
+  declare waitsEnd?: AbortSignal;
   /** Why the attempt's signal was aborted. Unlike `stopping`, it means that running code should end at once. */
   interruption?: Interruption;
   /**
@@ -253,7 +259,24 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   }
 
   get signal(): AbortSignal {
-    return this.#steps?.functions.signal ?? (this.#call ?? this).attemptSignal;
+    const signal = this.#steps?.functions.signal ?? (this.#call ?? this).attemptSignal;
+    this.#awarenessOfCaller()?.hold(signal);
+    return signal;
+  }
+
+  get stopping(): Interruption | undefined {
+    const reason = (this.#call ?? this).stopReason;
+    if (reason) this.#awarenessOfCaller()?.tell();
+    return reason;
+  }
+
+  /**
+   * The reason for which code that was told to stop must run again, if there is one. A cancelled job has no further
+   * attempt, so a return is the only record of its work.
+   */
+  get unfinishedBy(): Interruption | undefined {
+    const reason = this.interruption ?? this.stopReason;
+    return reason === 'cancelled' ? undefined : reason;
   }
 
   /** The signal of the whole attempt. `signal` returns it, except inside a step with a timeout. */
@@ -412,8 +435,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
    * running steps have finished. A cancellation replaces any earlier reason.
    */
   askToStop(reason: Interruption): void {
-    if (!this.stopping || reason === 'cancelled') this.stopping = reason;
-    for (const job of this.batch ?? []) job.stopping = this.stopping;
+    if (!this.stopReason || reason === 'cancelled') this.stopReason = reason;
     // In the phase `stopping`, the scheduler of the steps starts only those inside running steps.
     if (this.isWorkflow) this.#steps?.replay.enter('stopping');
   }
@@ -429,10 +451,10 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
 
   /** Aborts the attempt's signal, and halts its steps. */
   interrupt(interruption: Interruption): void {
-    this.stopping ??= interruption;
-    for (const job of this.batch ?? []) job.stopping = this.stopping;
+    this.stopReason ??= interruption;
     this.interruption ??= interruption;
-    (this.#controller ??= new AbortController()).abort(new Interrupted(interruption));
+    // A listener may be that of middleware. One of the handler has been told by the signal that it holds.
+    isBystander.run(true, () => (this.#controller ??= new AbortController()).abort(new Interrupted(interruption)));
     this.#steps?.interrupt();
   }
 
@@ -440,6 +462,14 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     const size = this.batch?.length ?? 1;
     const subject = size > 1 ? `a batch of ${size} jobs` : `job ${this.jobId ?? this.id}`;
     return `${subject} of ${this.task === undefined ? '' : `task ${this.task} in `}queue ${this.queue}`;
+  }
+
+  /** A call whose step is unknown or has ended, as in a shared limiter, counts for the whole job. */
+  #awarenessOfCaller(): Awareness | undefined {
+    if (isBystander.getStore()) return undefined;
+    const step = this.#steps?.functions.scope?.step;
+    const caller = step?.state === 'running' ? step : (this.#call ?? this);
+    return (caller.awareness ??= new Awareness());
   }
 
   /** Checks the options of an operation. A mistake in those of a stored one must not fail its replay. */

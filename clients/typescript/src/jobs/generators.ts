@@ -1,16 +1,6 @@
-// Detects a generator function that a program has given as a handler, a step or a hook. Calling one runs none of its
-// code, and the library does not iterate the result. The job would seem to succeed without having done anything, so the
-// code that calls such functions uses these checks to fail or warn instead.
+// Detects a handler, a step or a hook that returns a generator, as a generator function does. The library does not
+// iterate a result, so such a job would complete without having done its work.
 import { types } from 'node:util';
-
-/** Returns a value's `Symbol.toStringTag`. Unlike `util.types`, the tag also identifies a bound generator function. */
-function tagOf(value: unknown): unknown {
-  return (value as { [Symbol.toStringTag]?: unknown } | null)?.[Symbol.toStringTag];
-}
-
-export function isGeneratorFunction(value: unknown): boolean {
-  return tagOf(value) === 'GeneratorFunction' || tagOf(value) === 'AsyncGeneratorFunction';
-}
 
 export function isGeneratorObject(value: unknown): value is Iterator<unknown> {
   return typeof value === 'object' && types.isGeneratorObject(value);
@@ -28,7 +18,11 @@ export function onIteration(generator: Iterator<unknown>, listener: () => void):
   };
 }
 
-/** Returns the error text for a handler or a step that is a generator function. */
 export function neverRan(subject: string): string {
-  return `${subject} is a generator function, so calling it has not run its body`;
+  return `${subject} has returned a generator, whose code has not run; remove its \`yield\``;
+}
+
+/** Throws for the result of a hook that has not run. */
+export function requireDone(subject: string, result: unknown): void {
+  if (isGeneratorObject(result)) throw new TypeError(neverRan(subject));
 }

@@ -45,7 +45,10 @@ export interface Job<Payload = unknown> extends JobSteps {
   readonly failures: number;
   /** Whether the job becomes a dead letter if this attempt fails. */
   readonly lastAttempt: boolean;
-  /** Aborted with an {@link Interrupted} when the handler should stop. In a step with a timeout, it is that step's. */
+  /**
+   * Aborted with an {@link Interrupted} when the handler should stop. Code that has read it, or has seen `stopping` set,
+   * then does not complete by returning. In a step with a timeout, it is that step's.
+   */
   readonly signal: AbortSignal;
   /**
    * Why the job has been asked to stop. A workflow then starts no further top-level step. Its running steps have the
@@ -171,8 +174,6 @@ export interface Workflow {
 /** The code that a worker calls for a message, with the rules for its result and its errors. */
 export interface Handler {
   readonly run: (job: RunningJob) => unknown;
-  /** The application's function, which `run` calls. The worker checks whether it is a generator function. */
-  readonly declared?: unknown;
   readonly policy: Policy;
   /** Whether the task is tracked, so that its return value is meant to be stored. */
   readonly storesResult?: boolean;

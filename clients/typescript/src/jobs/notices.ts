@@ -6,7 +6,7 @@ import { lacksKey, Postpone, QueenError, WaitsForKey } from '../base/errors.js';
 import { idempotencyKey, originOf, type MessageIds } from '../protocol/identity.js';
 import { members, type ChildRow, type StepResponse } from '../protocol/steps.js';
 import type { Attempt } from './attempt.js';
-import { isGeneratorObject } from './generators.js';
+import { requireDone } from './generators.js';
 import type { DeclaredHook, FailedJob, InvokedChild } from './hooks.js';
 import { toPolicy, type Handler, type Job, type Subscription } from './job.js';
 import { isEnvelope, type TaskQueue } from './task-queue.js';
@@ -123,10 +123,7 @@ export class Notices implements Subscription {
       const failed = await this.#read(job as Attempt, superseded, task?.name ?? name, task?.schema);
       // A job that has been retried relies on its saved steps, so no hook may undo them.
       const due = status === 'retried' ? hooks.filter((hook) => !hook.compensates) : hooks;
-      const results = [];
-      for (const { call } of due) results.push(await call(failed, job));
-      // A hook that is a generator function has not run. Returning its generator makes the worker log a warning.
-      return results.find(isGeneratorObject);
+      for (const { call } of due) requireDone('a failure hook', await call(failed, job));
     };
     return { run, policy: POLICY };
   }

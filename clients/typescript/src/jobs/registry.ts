@@ -14,7 +14,7 @@ import {
   type QueueOptions,
 } from '../protocol/queues.js';
 import type { Schedule } from '../protocol/schedules.js';
-import { isGeneratorObject } from './generators.js';
+import { requireDone } from './generators.js';
 import type { DeclaredHook } from './hooks.js';
 import type { Handler, Job, Subscription } from './job.js';
 import { Chain } from './middleware.js';
@@ -219,13 +219,13 @@ export class Registry {
 
   /** Runs the start hooks, and returns the context for jobs and the function that runs the stop hooks. */
   async start(): Promise<Started> {
-    for (const hook of this.onStart) this.#checkHook(await hook());
+    for (const hook of this.onStart) requireDone('a start hook', await hook());
     const stop = async () => {
       await flushSpans();
       const errors: unknown[] = [];
       for (const hook of this.onStop.toReversed()) {
         try {
-          this.#checkHook(await hook());
+          requireDone('a stop hook', await hook());
         } catch (error) {
           errors.push(error);
         }
@@ -236,10 +236,6 @@ export class Registry {
     // and so see what a start hook has put in an `AsyncLocalStorage`.
     const context = new AsyncResource('queen-broker.worker');
     return { context, stop: () => context.runInAsyncScope(stop) };
-  }
-
-  #checkHook(result: unknown): void {
-    if (isGeneratorObject(result)) this.warn('a start or stop hook has returned a generator, which nothing runs');
   }
 
   /** Whether a worker is running. With `queue`, a worker that is restricted to other queues does not count. */

@@ -1,5 +1,5 @@
 import { toTime, type Duration, type Time } from '../base/durations.js';
-import { checkInteger, checkRange } from '../base/errors.js';
+import { checkInteger, checkRange, IdConflictError } from '../base/errors.js';
 import { RawJson } from '../base/exact-json.js';
 import type { Checked, Table } from '../base/options.js';
 import { requireUnchanged } from '../base/round-trip.js';
@@ -24,7 +24,7 @@ export interface PushOptions {
   id?: string | number;
   /**
    * The broker tracks the job under this id, and drops it while an unfinished job has the same.
-   * For a tracked task, the default is `id`.
+   * For a tracked task, the default is `id`. Either id throws an `IdConflictError` if the first job has another task.
    */
   jobId?: string;
   /** From 0, the default, to 5. On an unordered queue, higher priorities run first. */
@@ -75,6 +75,22 @@ export interface Message {
   readonly json: string;
   /** Whether the caller has given `jobId`, and so may rely on it to drop a repetition. */
   readonly hasChosenJobId?: boolean;
+  /** The name of its task, followed by the aliases. */
+  readonly names?: readonly string[];
+}
+
+/** Whether a job's task is not the one with these names. It is false if either is unknown. */
+export function isOtherTask(task: string | null | undefined, names?: readonly string[]): boolean {
+  return task != null && names !== undefined && !names.includes(task);
+}
+
+/** Returns the error for a duplicate of a job of `firstTask`, unless it is a repetition. */
+export function conflictOf({ queue, id, jobId, names }: Message, firstTask?: string): Error | undefined {
+  if (!isOtherTask(firstTask, names)) return undefined;
+  return new IdConflictError(
+    `task ${names![0]} cannot use the id ${jobId ?? id} in queue ${queue}, because a job of task ${firstTask} has it; ` +
+      "put the task's name in the id",
+  );
 }
 
 export function checkPriority(priority = 0): void {
@@ -129,7 +145,11 @@ function debounceFields({ key, delayMs, maxWaitMs }: Checked<Debounce>, task?: s
 }
 
 /** Serializes a message at once, so that a bad payload fails its own call and later changes to it have no effect. */
-export function encode({ queue, task, payload, options }: OutgoingJob, track: boolean): Message {
+export function encode(
+  { queue, task, payload, options }: OutgoingJob,
+  track: boolean,
+  names?: readonly string[],
+): Message {
   const debounce = options.debounce && debounceFields(options.debounce, task);
   // The calls that replace each other share a job id, so each handle follows the job that runs.
   const {
@@ -160,9 +180,11 @@ export function encode({ queue, task, payload, options }: OutgoingJob, track: bo
     delayMs: deliverAt ? undefined : Math.ceil(delayMs) || undefined,
     deduplicate: delayMs > 0 || undefined,
     taskName: isName(task) ? task : undefined, // an invalid one would abort the caller's transaction
+    // The broker checks a job in a transaction for a conflict, because it cannot report one.
+    taskAliases: options.connection && names?.[1] ? names.slice(1).filter((each) => isName(each)) : undefined,
     ...debounce,
   };
-  return { queue, id, jobId, json: JSON.stringify(item), hasChosenJobId: options.jobId !== undefined };
+  return { queue, id, jobId, json: JSON.stringify(item), hasChosenJobId: options.jobId !== undefined, names };
 }
 
 const DEBOUNCE: Table<Debounce> = { key: 'other', delayMs: 'ms', maxWaitMs: 'ms' };

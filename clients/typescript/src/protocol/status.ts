@@ -95,7 +95,10 @@ type Time = 'createdAt' | 'runAt' | 'startedAt' | 'finishedAt';
 
 /** A job as the broker reports it. */
 export type JobReport<Result = unknown> = Pick<JobStatus, 'state' | 'held'> &
-  Partial<Omit<JobStatus<Result>, Time | 'args'> & Record<Time | 'transactionId', string | null> & { data: unknown }>;
+  Partial<
+    Omit<JobStatus<Result>, Time | 'args'> &
+      Record<Time | 'transactionId' | 'taskName', string | null> & { data: unknown }
+  >;
 
 export type JobAction = 'read' | 'cancel' | 'retry' | 'reschedule';
 

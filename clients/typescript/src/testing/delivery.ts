@@ -152,7 +152,7 @@ export class CapturedDelivery {
       if (!this.#subscription.group) this.#capture.recordNotice(captured, state, errorType);
       return state;
     };
-    if (job.stopping === 'cancelled' && outcome.status !== 'completed') return end('cancelled');
+    if (job.stopReason === 'cancelled' && outcome.status !== 'completed') return end('cancelled');
     if (outcome.hold) holds.add(outcome.hold === 'queue' ? job.queue : key);
     // With a delay, a step has postponed the job, which then waits for the next call like any other.
     if (outcome.wait?.op === 'await' && outcome.delayMs === undefined) {

@@ -1,5 +1,6 @@
 """Follows and controls a tracked job."""
 import asyncio
+import logging
 import math
 from collections.abc import (
     AsyncIterator,
@@ -28,12 +29,16 @@ from ..base.iso import parse_time
 from ..base.options import checked
 from ..base.round_trip import require_unchanged
 from ..errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError, is_not_found
+from ..jobs.job import CURRENT_JOB
 from ..jobs.steps.states import ATTEMPT
-from ..protocol.message import STEPS_LISTING, Call, Receipt, check_name, job_path, to_start
+from ..protocol.message import (
+    STEPS_LISTING, Call, Receipt, check_name, is_other_task, job_path, to_start)
 from ..protocol.results import read_result
 from ..protocol.transport import Transport
 from .output import LogLine, OutputEntry, entries_of, to_line
 from .producer import Producer
+
+log = logging.getLogger(__name__)
 
 R = TypeVar("R", covariant=True)
 T = TypeVar("T")
@@ -49,6 +54,7 @@ _MAX_WAIT = 10
 _FIRST_PAUSE = 0.025
 _MAX_PAUSE = 1
 _LAST_RESPONSE = 1  # how long after its timeout `result` still waits for a broker
+_START_TIME = 3  # how long a handler waits for a job of its own queue to start, before a warning
 # A wait in the broker holds a connection, so further callers share a number of polls per second.
 _MAX_LONG_POLLS = 32
 _POLL_RATE = 200
@@ -175,7 +181,7 @@ class JobHandle(Generic[R]):
 
     def __init__(
         self, producer: Producer, queue: str, job_id: str, receipt: Receipt | None = None,
-        decode: Callable[[Any], Any] = lambda result: result,
+        decode: Callable[[Any], Any] = lambda result: result, names: Sequence[str] = (),
     ) -> None:
         check_name("a job id", job_id)
         self.queue = queue
@@ -185,6 +191,8 @@ class JobHandle(Generic[R]):
         """Whether the job existed already, possibly from a resend."""
         self._producer = producer
         self._decode = decode
+        self._names = names  # of the task that has enqueued the job, if known
+        self._warns_at = 0.0  # a loop with short timeouts counts as one wait
         self._path = job_path(queue, job_id)
         # The receipt of a staged job, until a broker has reported the job.
         self._staged = receipt if receipt and receipt.staged_at else None
@@ -193,7 +201,8 @@ class JobHandle(Generic[R]):
         return f"job {self.job_id} of queue {self.queue}"
 
     def _to_stored(self) -> dict[str, object]:
-        return {"queue": self.queue, "jobId": self.job_id, "duplicate": self.duplicate}
+        return {"queue": self.queue, "jobId": self.job_id, "duplicate": self.duplicate,
+                "tasks": self._names}
 
     @staticmethod
     def _from_stored(stored: Any, decode: Callable[[Any, str], Any] | None) -> "JobHandle[Any]":
@@ -201,7 +210,7 @@ class JobHandle(Generic[R]):
         if not (attempt := ATTEMPT.get()):
             raise LookupError("only a tracked job can restore a handle")
         handle: JobHandle[Any] = attempt.handler.find_job(stored["queue"], stored["jobId"])
-        handle.duplicate = stored["duplicate"]
+        handle.duplicate, handle._names = stored["duplicate"], stored.get("tasks", ())
         handle._decode = lambda it: decode(it, "the result") if decode and it is not None else it
         return handle
 
@@ -416,11 +425,16 @@ class JobHandle(Generic[R]):
         return self._change("POST", "/retry", repair or None)
 
     def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
-        return self._when_queued(partial(self._request, suffix=suffix, method=method,
-                                         body=repair and to_json(repair)))
+        async def change(transport: Transport, deadline: float) -> JobStatus:
+            if self._names:  # this raises before the job of another task is changed
+                await self._request(transport, deadline=deadline)
+            return await self._request(transport, suffix, method=method, deadline=deadline,
+                                       body=repair and to_json(repair))
+
+        return self._when_queued(change)
 
     def _reschedule(self, due: dict[str, Any]) -> Future[JobStatus]:
-        return self._when_queued(partial(self._request, suffix="/reschedule", body=to_json(due)))
+        return self._change("POST", "/reschedule", due)
 
     def _when_queued(self, request: Callable[..., Awaitable[T]]) -> Future[T]:
         async def call(transport: Transport) -> T:
@@ -464,13 +478,22 @@ class JobHandle(Generic[R]):
 
     async def _until_finished(self, transport: Transport, deadline: float) -> JobStatus:
         await self._until_queued(transport, deadline, is_poll=True)
+        caller = CURRENT_JOB.get(None)  # the sender's loop runs this in the caller's context
+        holds_slot = caller and caller.queue == self.queue and not caller._has_ended
+        self._warns_at = (self._warns_at or monotonic() + _START_TIME) if holds_slot else math.inf
         while True:
             polls = transport.waits > _MAX_LONG_POLLS
-            wait = 0 if polls else min(deadline - monotonic(), _MAX_WAIT)
+            wait = 0 if polls else min(min(deadline, self._warns_at) - monotonic(), _MAX_WAIT)
             query = f"?wait=true&timeout={math.ceil(wait * 1000)}" if wait > 0 else ""
             status = await self._request(transport, query, wait=max(wait, 0), is_poll=True)
             if status.state in _FINISHED and not status.held:
                 return status
+            if monotonic() >= self._warns_at:
+                self._warns_at = math.inf if status.state == "waiting" else monotonic() + _MAX_WAIT
+                if status.state == "waiting":
+                    log.warning("%s holds a slot while it waits for job %s of the same queue, "
+                                "which has not started. If such jobs hold all slots, that is a "
+                                "deadlock; use `invoke` in a workflow instead", caller, self.job_id)
             if monotonic() >= deadline:
                 state = "held by a worker" if status.state in _FINISHED else status.state
                 raise WaitTimeoutError(f"{self} is still {state}")
@@ -507,5 +530,11 @@ class JobHandle(Generic[R]):
         if staged and staged.staged_at and job["transactionId"] != staged.id:
             if status.finished_at and status.finished_at.timestamp() < staged.staged_at:
                 return JobStatus("staged")
+        self._check_task(status.task)
         self._staged = None
         return status
+
+    def _check_task(self, task: str | None) -> None:
+        if is_other_task(task, self._names):
+            raise JobNotFoundError(f"{self} is now a job of task {task}, and not of "
+                                   f"{self._names[0]}; put the task's name in the job id")

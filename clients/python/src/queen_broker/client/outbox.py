@@ -63,6 +63,8 @@ class Outbox:
             for entry, result in zip(batch, results, strict=True):
                 if result["status"] in ("error", "failed"):
                     failed.append(entry)
+                elif "taskName" in result and (error := entry.message.conflict(result["taskName"])):
+                    entry.receipt.set_exception(error)
                 else:
                     entry.receipt.set_result(Receipt(
                         entry.message.id, result["status"] == "duplicate", entry.message.job_id,

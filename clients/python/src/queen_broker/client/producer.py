@@ -37,7 +37,7 @@ _SUPPRESSED = "an around_enqueue hook has suppressed the error of a job that was
 class Recorder(Protocol):
     """Replaces the brokers in the test mode."""
 
-    def record(self, job: NewJob, message: Message) -> Receipt: ...
+    def record(self, job: NewJob, message: Message) -> Future[Receipt]: ...
 
     def handle(self, *arguments: Any) -> Any: ...
 
@@ -197,7 +197,7 @@ class Producer:
 
     def _submit(self, job: NewJob, message: Message, staged: deque[_Staged]) -> Future[Receipt]:
         if self.recorder:
-            return resolved(self.recorder.record(job, message))
+            return self.recorder.record(job, message)
         self._registry.is_in_use = True
         if job.connection is not None:
             staged.append((job, message, Future()))
@@ -231,8 +231,7 @@ class Producer:
         try:
             receipt = self._send(message)
         except BufferFullError as error:
-            receipt = Future()
-            receipt.set_exception(error)
+            receipt = rejected(error)
         receipt.add_done_callback(lambda _: report(receipt.exception()))
         if self._overdue.done() and wait([receipt], _AFTER_COMMIT_WAIT).not_done:
             self._overdue = receipt
@@ -273,4 +272,10 @@ async def _outcome(receipt: Future[Receipt], is_async: bool) -> Receipt | Except
 def resolved(value: T) -> Future[T]:
     future: Future[T] = Future()
     future.set_result(value)
+    return future
+
+
+def rejected(error: Exception) -> Future[Any]:
+    future: Future[Any] = Future()
+    future.set_exception(error)
     return future

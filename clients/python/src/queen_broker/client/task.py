@@ -46,12 +46,13 @@ class Task(Generic[P, R, E]):
     __name__: str
 
     def __init__(
-        self, name: str, queues: Sequence[str], function: Callable[P, R], signature: Signature,
-        handler: Handler, key: Key | None, registry: Registry, producer: Producer,
-        enqueued: Callable[[str, Receipt], E], delay: Duration = 0,
+        self, names: tuple[str, ...], queues: Sequence[str], function: Callable[P, R],
+        signature: Signature, handler: Handler, key: Key | None, registry: Registry,
+        producer: Producer, enqueued: Callable[[str, Receipt], E], delay: Duration = 0,
     ) -> None:
         update_wrapper(self, function, updated=())
-        self.name = name
+        self.name = name = names[0]
+        self._names = names
         self.queue = queues[0]
         self._queues = queues
         self._function = function
@@ -179,7 +180,8 @@ class Task(Generic[P, R, E]):
         id: The broker stores an id once per partition within its dedup window. The default is a
             random UUID.
         job_id: The broker tracks the job under this id, and drops it while an unfinished job has
-            the same. For a tracked task, the default is `id`.
+            the same. For a tracked task, the default is `id`. Either id raises IdConflictError if
+            the first job has another task.
         reuse: If False, a finished job keeps its `job_id` too, for as long as the broker keeps it.
         priority: From 0 to 5. On an unordered queue, higher priorities run first.
         partition: On an ordered queue, the jobs of one partition run in sequence. It replaces the
@@ -289,7 +291,7 @@ class Task(Generic[P, R, E]):
             payload["expiresAt"] = round(1000 * (
                 timestamp("expires", expires) if is_time(expires)
                 else now + seconds("expires", expires)))
-        return NewJob(payload=payload, task=self.name, track=track, **options)
+        return NewJob(payload=payload, task=self.name, track=track, _names=self._names, **options)
 
     def _partition(self, arguments: dict[str, Any]) -> Any:
         if (partition := self._options.get("partition")) is not None or not self._key:

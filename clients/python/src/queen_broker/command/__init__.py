@@ -19,7 +19,7 @@ from ..errors import QueenError
 from ..jobs.job import CURRENT_JOB
 from ..worker import DEFAULT_CONCURRENCY, DEFAULT_GATHER, DEFAULT_GRACE, WorkerOptions
 from ..worker.common.options import Processes, concurrency_of
-from ..worker.common.signals import ignore_repeats_until_exit
+from ..worker.common.signals import end_init_on_sigterm, ignore_repeats_until_exit
 from ..worker.run.runner import CLEANUP_TIME
 from ..worker.worker import exit_now
 from .log import configure_logging
@@ -80,6 +80,7 @@ def add_worker_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run_worker(target: str, arguments: argparse.Namespace) -> None:
     """Exits with status 1 unless the worker was asked to stop or has drained."""
+    end_init_on_sigterm()
     try:
         options = _to_options(target, arguments)
     except ValueError as error:

@@ -63,7 +63,8 @@ class _MainThread(Threads):
     def on_signal(self, *_: object) -> None:
         if (job := self._job) and job is self._target:
             self._target = None
-            raise Interrupted(f"{job} must stop: {job.interruption}")
+            job._tell()
+            raise Interrupted(f"{job} must stop: {job._interruption}")
 
 
 class _Reporter:
@@ -119,7 +120,7 @@ def _wait_unless_cancelled(result: Future[Any]) -> None:
     """A job that went on waiting would be killed, without its `finally` blocks and stop hooks."""
     job = CURRENT_JOB.get(None)
     while job and not result.done():
-        if job.interruption == "cancelled":
+        if job._interruption == "cancelled":
             raise Interrupted(f"{job} must stop: cancelled")
         wait([result], _CHECK_INTERVAL)
 

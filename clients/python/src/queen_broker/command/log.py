@@ -1,41 +1,30 @@
-"""The worker command's handler for the log, which applies if the root logger has none."""
+"""The worker command's handler for the log, which applies if the root logger has no other."""
 import logging
 import sys
-from typing import Any
 
 from ..base.own_log import enable_own_loggers
-from ..jobs.stored_log import handlers_of, note_skipped
+from ..jobs.stored_log import JobLogHandler
 
 
 def configure_logging(level: str) -> None:
     enable_own_loggers()
-    logging.basicConfig(level=level.upper(), handlers=[_console()],
-                        format="%(asctime)s %(levelname)s %(name)s: %(message)s")
-
-
-def _console() -> logging.Handler:
-    """Returns a handler that skips the records that another one prints.
-
-    It is no subclass, because a program may look for a plain `StreamHandler` to add its filter.
-    """
-    handler = logging.StreamHandler()
-    run_filters = handler.filter
-
-    def filter_or_skip(record: logging.LogRecord) -> Any:
-        passed: Any = run_filters(record)  # the application's filters may redact the record
-        if not _has_other_console(record, handler):
-            return passed
-        note_skipped(passed)
-        return False
-
-    handler.filter = filter_or_skip  # type: ignore[assignment]
-    return handler
+    if all(isinstance(each, JobLogHandler) for each in logging.root.handlers):  # they print nothing
+        console = logging.StreamHandler()
+        console.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(name)s: %(message)s"))
+        console.addFilter(lambda record: not _has_other_console(record, console))
+        logging.root.addHandler(console)
+        logging.root.setLevel(level.upper())
 
 
 def _has_other_console(record: logging.LogRecord, own: logging.Handler) -> bool:
     """Whether a handler of the application prints the record, or has chosen to filter it out."""
-    return any(each is not own and _is_console(each) and each.level <= (record.levelno or 0)
-               for each in handlers_of(_nearest_logger(str(record.name))))
+    logger: logging.Logger | None = _nearest_logger(str(record.name))
+    while logger:
+        if any(each is not own and _is_console(each) and each.level <= (record.levelno or 0)
+               for each in logger.handlers):
+            return True
+        logger = logger.parent if logger.propagate else None
+    return False
 
 
 def _nearest_logger(name: str) -> logging.Logger:

@@ -1,18 +1,9 @@
-"""Detects a handler, hook or step that is a generator function by mistake.
+"""Detects a handler, hook or step that returns a generator, as one with `yield` does.
 
-Calling a generator function runs none of its code, and the library does not iterate the result.
-Without these checks, such a job would complete although it has done nothing.
+The library does not iterate a result, so such a job would complete without having done its work.
 """
 import inspect
 from types import AsyncGeneratorType, GeneratorType
-from typing import Any
-
-
-def is_generator(function: Any) -> bool:
-    """Whether this is a generator function, also behind decorators or as a `__call__` method."""
-    candidates = function, inspect.unwrap(function), type(function).__call__
-    return any(inspect.isgeneratorfunction(each) or inspect.isasyncgenfunction(each)
-               for each in candidates)
 
 
 def is_unfinished(value: object) -> bool:
@@ -27,5 +18,4 @@ def is_unfinished(value: object) -> bool:
 
 
 def never_ran(subject: str) -> str:
-    """Returns the error message for a generator function that was only called."""
-    return f"{subject} contains `yield`, so calling it has not run its body"
+    return f"{subject} has returned a generator, whose code has not run; remove its `yield`"

@@ -76,8 +76,6 @@ class HandlerOptions:
     """Whether `steps.race_guessing` applies to the handler's jobs."""
     resume_priority: int = 0
     """The least priority of a job that continues after a wait, and of its children."""
-    function: object = None
-    """The application's function, which `run` calls."""
     check_args: Callable[[dict[str, object]], object] = dict
     """Raises if an enqueue of the task would reject these arguments. The default accepts all."""
 

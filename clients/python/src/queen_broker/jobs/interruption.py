@@ -1,44 +1,46 @@
 """The reasons for which a running job is asked to stop, and the event that signals this.
 
-A handler sees the event as `Job.interrupted`. Writing `if job.interrupted:` is an easy mistake,
-because every Event is true, so the event logs a warning when its truth is tested.
+Code is *told* to stop when it sees such a reason or the event, or gets an exception for it. It may
+then leave its work half done, so its return must not count. Code that was not told has done all its
+work, however late it is, and must not run again.
 """
-import logging
 import threading
+from collections.abc import Callable
+from contextvars import ContextVar
 from functools import cache
-from typing import Literal
-
-log = logging.getLogger(__name__)
+from typing import Any, Literal
+from weakref import WeakMethod
 
 Interruption = Literal["timeout", "lease_lost", "shutdown", "cancelled"]
 """Why a running job is asked to stop."""
 
+IN_MIDDLEWARE = ContextVar("queen_broker.in_middleware", default=False)
+"""Whether middleware, and not the handler, has led to the current call."""
 
-def new_event() -> threading.Event:
-    """Returns an event for `Job.interrupted`, which logs a warning if a program tests its truth.
 
-    The library itself must therefore compare such an event with None.
-    """
-    event: threading.Event = _warning_subclass(threading.Event)()
+def new_event(tell: Callable[..., None], *arguments: object) -> threading.Event:
+    """Returns an event that calls the method `tell` of its job whenever code sees it set."""
+    # A cycle would keep the job's payload until the garbage collector runs.
+    event: threading.Event = _telling_subclass(threading.Event)(WeakMethod(tell), arguments)
     return event
 
 
 @cache
-def _warning_subclass(base: type) -> type:
-    """Returns the subclass of an Event class that warns when its truth is tested.
+def _telling_subclass(base: Any) -> Any:
+    """gevent may replace `threading.Event` at any time, so the base is not chosen on import."""
+    class Event(base):  # type: ignore[misc]
+        def __init__(self, tell: Callable[[], Any], arguments: tuple[object, ...]) -> None:
+            super().__init__()
+            self._tell, self._arguments = tell, arguments
 
-    gevent may replace `threading.Event` at any time, so the base is not chosen on import.
-    """
-    return type(base.__name__, (base,), {"__bool__": lambda _: _warn_and_return_true()})
+        def is_set(self) -> bool:
+            if (is_set := bool(super().is_set())) and (tell := self._tell()):
+                tell(*self._arguments)
+            return is_set
 
+        def wait(self, timeout: float | None = None) -> bool:
+            return super().wait(timeout) and self.is_set()
 
-@cache
-def _warn_and_return_true() -> bool:
-    """Logs the warning once per process.
+        __bool__ = is_set
 
-    The result is true even if the event is not set, as for any Event. Otherwise, code such as
-    `stop = stop or Event()` would replace the job's event with one that nothing sets.
-    """
-    log.warning("job.interrupted is an Event, which is always true; to see whether the job must "
-                "stop, call job.interrupted.is_set()")
-    return True
+    return Event

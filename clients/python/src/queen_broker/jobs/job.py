@@ -17,7 +17,7 @@ from copy import copy
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from functools import cached_property
-from typing import Any, NamedTuple, NoReturn, TypeVar, cast, overload
+from typing import Any, NamedTuple, NoReturn, TypeVar, overload
 
 from ..base.arguments import to_json
 from ..base.background import blocking
@@ -30,12 +30,12 @@ from ..protocol.identity import REPLAY_PREFIX, Resets, idempotency_key
 from ..protocol.message import Call, Id, NewJob
 from ..protocol.queues import QueueSettings
 from .handler_options import DeclaredHook, HandlerOptions  # noqa: F401
-from .interruption import Interruption as Interruption, new_event
+from .interruption import IN_MIDDLEWARE, Interruption as Interruption, new_event
 from .output import Output
 from .steps.children import Children
 from .steps.races import Winner
 from .steps.runner import StepOptions
-from .steps.states import Attempt
+from .steps.states import Attempt, Operation
 from .steps.steps import JoinTimeout, Steps
 
 T = TypeVar("T")
@@ -100,12 +100,13 @@ class Job:
     """The position of the message in its partition, from 0. `Group.seek_partition` takes it."""
     _resets: Resets = field(default=Resets(), init=False, repr=False)
     """How often the job's steps have been forgotten, which changes their idempotency keys."""
-    interruption: Interruption | None = field(default=None, init=False)
-    """Why the handler should stop."""
-    stopping: Interruption | None = field(default=None, init=False)
-    """Why the job has been asked to stop. A workflow then starts no further top-level step, and its
-    running steps have the grace period before they are interrupted, unless it is `interruptible`.
-    """
+    # The library reads these two, because a read of their public properties tells the handler.
+    _interruption: Interruption | None = field(default=None, init=False)
+    _stopping: Interruption | None = field(default=None, init=False)
+    _saw_stop: bool = field(default=False, init=False, repr=False)
+    """Whether the handler, outside its steps, has seen that it should stop."""
+    _got_stop: bool = field(default=False, init=False, repr=False)
+    """Whether an interruption has cancelled the handler's asyncio task."""
     result: Any = field(default=None, init=False, repr=False)
     """What the handler has returned, for middleware."""
     batch: Sequence["Job"] = field(default=(), init=False, repr=False)
@@ -132,11 +133,45 @@ class Job:
     def interrupted(self) -> threading.Event:
         """Set when the handler should stop. An `async` handler is also cancelled.
 
-        Call its `is_set()`, because an event itself is always true. In the function of a step with
-        a timeout, it is an event that this timeout sets too.
+        Code that has seen this, `interruption` or `stopping` set does not complete by returning. In
+        the function of a step with a timeout, it is an event that this timeout sets too.
         """
         of_step = self._steps.functions.interrupted() if self._steps else None
         return self._attempt_interrupted if of_step is None else of_step
+
+    @property
+    def interruption(self) -> Interruption | None:
+        """Why the handler should stop."""
+        if reason := self._interruption:
+            self._tell()
+        return reason
+
+    @property
+    def stopping(self) -> Interruption | None:
+        """Why the job has been asked to stop. A workflow then starts no further top-level step. Its
+        running steps have the grace period, unless it is `interruptible`.
+        """
+        if reason := self._stopping:
+            self._tell()
+        return reason
+
+    def _tell(self, owner: Operation | None = None) -> None:
+        """Notes that the caller has seen a request to stop. `owner` is the step of a seen event.
+
+        A thread without the job's context has no step, and so counts for the whole job.
+        """
+        if not IN_MIDDLEWARE.get():
+            step = self._steps.replay.enclosing() if self._steps else None
+            (step or owner or self)._saw_stop = True
+
+    @property
+    def _unfinished_by(self) -> Interruption | None:
+        """The reason for which code that was told to stop must run again, if there is one.
+
+        A cancelled job has no further attempt, so a return is the only record of its work.
+        """
+        reason = self._interruption or self._stopping
+        return None if reason == "cancelled" else reason
 
     @property
     def _attempt_interrupted(self) -> threading.Event:
@@ -144,7 +179,7 @@ class Job:
         # Few jobs need an event, and it is expensive. With `setdefault`, all threads get the same.
         event: threading.Event | None = vars(self).get("_interrupted")
         if event is None:
-            event = cast(threading.Event, vars(self).setdefault("_interrupted", new_event()))
+            event = vars(self).setdefault("_interrupted", new_event(self._tell))
         return event
 
     @property
@@ -264,7 +299,7 @@ class Job:
         returns: The type to which the saved JSON is converted. The default is the function's return
             annotation. A lambda has none, so its result stays JSON.
         retries, backoff: As for a task, but for this step alone, before the handler sees a failure.
-        timeout: Each call is then interrupted. If it raises, the step fails with StepOverrunError.
+        timeout: Each call is then interrupted. If it stops, the step fails with StepOverrunError.
         """
         options = _step_options(retries, backoff, timeout)
         return blocking(self._tracked().step(name, function, options, returns))
@@ -468,8 +503,8 @@ class Job:
         """
         # A cancellation replaces an earlier reason, such as a shutdown, after which the handler
         # could still go on.
-        if self.stopping is None or reason == "cancelled":
-            self.stopping = reason
+        if self._stopping is None or reason == "cancelled":
+            self._stopping = reason
         for job in self.batch:
             job._stop(reason)
         if self._attempt and self._attempt.handler.rules.finishes_steps:  # a workflow
@@ -485,9 +520,9 @@ class Job:
         This sets the events and halts the attempt. The caller cancels an async handler's task. Any
         thread may call this.
         """
-        if self.interruption is None:
-            self.interruption = interruption
-            self.stopping = self.stopping or interruption
+        if self._interruption is None:
+            self._interruption = interruption
+            self._stopping = self._stopping or interruption
             if self._attempt:
                 self._attempt.enter("halted")
             if self._steps:

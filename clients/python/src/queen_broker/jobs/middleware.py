@@ -24,7 +24,6 @@ from ..protocol.message import Message, NewJob
 from . import tracing
 from .context import own_locale
 from .job import Job
-from .stored_log import capture_logs
 
 Hook = Callable[[Any], Any]
 """A function that takes a NewJob or a Job, and returns a context manager, plain or async."""
@@ -116,18 +115,13 @@ class RunHooks:
 
 
 def run_hooks(declared: Sequence[Hook], encode: Encode, stores_logs: bool = False) -> RunHooks:
-    """Returns the declared hooks, after the library's own for the packages that are in use.
-
-    With `stores_logs`, it also begins to capture the log records of this process.
-    """
+    """Returns the declared hooks, after the library's own for the packages that are in use."""
     hooks: list[Hook] = [tracing.process_span] if tracing.available() else []
     if (django := sys.modules.get("django.conf")) and django.settings.configured:
         # Each job gets its own language and time zone, and database connections that still work.
         # The module for connections is imported only here, because it needs Django.
         hooks += [own_locale, import_module("..django.connections", __package__).CheckedConnections]
     hooks += declared
-    if stores_logs:
-        capture_logs()
     if "sentry_sdk" in sys.modules:
         return RunHooks(hooks, encode, stores_logs, _sentry_scope)
     return RunHooks(hooks, encode, stores_logs)

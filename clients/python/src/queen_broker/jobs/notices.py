@@ -6,7 +6,6 @@ in the queue `QUEUE$failures`. A worker consumes notices like any other jobs. Fo
 hooks. In this file, `job` is therefore the delivery of the notice, and not the failed job.
 """
 import inspect
-import logging
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -20,13 +19,11 @@ from ..base.background import complete, result_of
 from ..errors import ArgumentError, Postpone, QueenError, UnknownTask
 from ..protocol.identity import Resets, first_ids, idempotency_key
 from ..protocol.message import STEPS_LISTING
-from .generators import is_unfinished
+from .generators import is_unfinished, never_ran
 from .handler_options import DeclaredHook
 from .job import DEFAULT_TIMEOUT, Handler, Job, task_name
 from .steps.journal import FAILURES, lacks_key
 from .steps.race_names import is_late_record
-
-log = logging.getLogger(__name__)
 
 SUFFIX = "$failures"
 """Appended to a queue's name, it gives the name of the queue that holds its notices."""
@@ -142,16 +139,14 @@ def route(
         # A hook must not undo the steps of a retried job, which goes on from those steps.
         due = [each.function for each in hooks if not (each.compensates and status == "retried")]
         later = [hook for hook in due if inspect.iscoroutinefunction(hook)]
-        results = [hook(failed) for hook in due if hook not in later]
-        if any(map(is_unfinished, results)):
-            log.warning("a failure hook has returned a generator, which nothing runs")
+        results = [_require_done(hook(failed)) for hook in due if hook not in later]
 
         async def finish() -> None:
             # An async hook behind a plain decorator looks plain, but has returned a coroutine.
             for result in filter(inspect.isawaitable, results):
-                await result
+                _require_done(await result)
             for hook in later:
-                await hook(failed)
+                _require_done(await hook(failed))
 
         if is_async:
             return await finish()
@@ -163,6 +158,12 @@ def route(
                    DEFAULT_TIMEOUT, retries=_RETRIES, backoff=_BACKOFF, is_hook=True,
                    warnings=task.warnings if task else None,
                    guesses_races=all(each.guesses_races for each in tasks.values()))
+
+
+def _require_done(result: Any) -> Any:
+    if is_unfinished(result):
+        raise TypeError(never_ran("a failure hook"))
+    return result
 
 
 async def _start(job: Job, compensates: bool, is_async: bool) -> str:

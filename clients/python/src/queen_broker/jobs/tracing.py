@@ -31,7 +31,7 @@ class TracedJob(Protocol):
     headers: Mapping[str, Any]
 
     @property
-    def interruption(self) -> str | None: ...
+    def _interruption(self) -> str | None: ...
 
     @property
     def batch(self) -> Sequence["TracedJob"]: ...
@@ -112,7 +112,7 @@ def _step_span(job: TracedJob, step: Operation) -> Iterator[None]:
             yield
         except Exception as error:
             # `decisive` looks inside an exception group.
-            if not job.interruption and not isinstance(decisive(error), Postpone):
+            if not job._interruption and not isinstance(decisive(error), Postpone):
                 # If the step has timed out, its error is only the reaction to that timeout.
                 cause = step.timeout_error or error
                 _mark(span, type(cause).__qualname__, describe(cause))
@@ -159,8 +159,8 @@ def _span(operation: str, kind: object, job: TracedJob | NewJob, batch_size: int
         try:
             yield
         except BaseException as error:
-            # A NewJob, which is being enqueued, has no `interruption`.
-            if (interruption := getattr(job, "interruption", None)) == "timeout":
+            # A NewJob, which is being enqueued, has no `_interruption`.
+            if (interruption := getattr(job, "_interruption", None)) == "timeout":
                 _mark(span, "timeout", "the job timed out")
             elif not interruption and not isinstance(decisive(error), Postpone):
                 _mark(span, type(error).__qualname__, describe(error))

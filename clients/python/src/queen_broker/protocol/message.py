@@ -2,7 +2,7 @@
 import json
 import re
 import uuid
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, Generic, TypeVar
@@ -11,6 +11,7 @@ from urllib.parse import quote
 from ..base.arguments import to_json
 from ..base.durations import Duration, milliseconds, seconds
 from ..base.options import checked_constructor
+from ..errors import IdConflictError
 
 _NAME = re.compile(r"(?!\.\.?\Z)[^\x00-\x1f\x7f-\x9f]+")
 STEPS_LISTING = "steps"
@@ -69,6 +70,8 @@ class NewJob:
     debounce: Debounce | None = None
     _delay_from: float | None = field(default=None, repr=False)
     """For a job with `at`, the Unix time from which `delay` counts."""
+    _names: tuple[str, ...] = field(default=(), repr=False)
+    """The name of the task, followed by its aliases."""
 
     def __post_init__(self) -> None:
         if self.debounce and (self.id is not None or self.delay):
@@ -104,6 +107,16 @@ class Message:
     """An item of a push, or of queen.enqueue_batch."""
     size: int
     has_chosen_job_id: bool = False
+    names: tuple[str, ...] = ()
+
+    def conflict(self, first_task: str | None) -> IdConflictError | None:
+        """Returns the error for a duplicate of a job of that task, unless it is a repetition."""
+        if not is_other_task(first_task, self.names):
+            return None
+        return IdConflictError(
+            f"task {self.names[0]} cannot use the id {self.job_id or self.id} in queue "
+            f"{self.queue}, because a job of task {first_task} has it; "
+            "put the task's name in the id")
 
     def staged(self, at: float) -> Receipt:
         return Receipt(self.id, False, self.job_id, at)
@@ -120,6 +133,11 @@ class Call(Generic[R]):
     """Converts the result."""
     is_invoked: bool = False
     """Whether the parent needs the child's result or error, even if its task stores none."""
+
+
+def is_other_task(task: str | None, names: Collection[str]) -> bool:
+    """Whether a job's task is not the one with these names. False if either is unknown."""
+    return bool(task and names) and task not in names
 
 
 def check_priority(priority: int) -> None:
@@ -162,6 +180,8 @@ def encode(job: NewJob) -> Message:
     job_id = (key or message_id) if job.track and job.job_id is None else job.job_id
     if _is_name(job.task):  # an invalid one would abort the caller's transaction
         item["taskName"] = job.task
+        if job.connection is not None and job._names[1:]:  # the broker then checks for a conflict
+            item["taskAliases"] = list(filter(_is_name, job._names[1:]))
     if job_id is not None:
         check_name("a job id", job_id)
         item["jobId"] = job_id
@@ -172,7 +192,8 @@ def encode(job: NewJob) -> Message:
     if job.headers:
         item["headers"] = job.headers
     data = to_json(item).encode(errors="backslashreplace")  # surrogates become JSON escapes
-    return Message(job.queue, message_id, job_id, data.decode(), len(data), job._has_chosen_job_id)
+    return Message(job.queue, message_id, job_id, data.decode(), len(data), job._has_chosen_job_id,
+                   job._names)
 
 
 def to_start(message: Message, queue: str, job_id: str) -> str:

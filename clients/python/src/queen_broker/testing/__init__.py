@@ -17,7 +17,7 @@ from ..app import App
 from ..base.arguments import to_json
 from ..base.durations import MAX_WAIT, Duration, milliseconds
 from ..client.handle import JobHandle
-from ..client.producer import resolved
+from ..client.producer import rejected, resolved
 from ..errors import BrokerError, JobFailedError, StepError, UnknownTask, describe
 from ..jobs.job import Handler, Job, as_batch
 from ..jobs.notices import NO_HOOK, SUFFIX
@@ -75,7 +75,7 @@ class Recorder:
         self._lock = RLock()  # a handler may run steps in several threads
         self._now = 0  # the milliseconds that have been skipped
         self._timers = RecordedTimers(
-            lambda item: self._is_duplicate(item) or self._add(item, item["taskName"], None))
+            lambda item: self._duplicated(item) or self._add(item, item["taskName"], None))
         self._entities = RecordedEntities(lambda item: self._add(item, item.get("taskName"), None))
         for schedule in self._registry.schedules.values():
             if error := recurrence_error(schedule.to_timer(schedule.name)):
@@ -129,21 +129,22 @@ class Recorder:
                                  else asyncio.to_thread(execution.run, hooks, wait))
             self._finish_call(recorded, execution, outcome, raise_errors)
 
-    def record(self, job: NewJob, message: Message) -> Receipt:
+    def record(self, job: NewJob, message: Message) -> Future[Receipt]:
         """The producer calls this instead of sending the job."""
         item = json.loads(message.json)
         if "deliverAt" in item:
             item["delayMs"] = milliseconds("delay", job.delay)
         if max(item.get("delayMs", 0), item.get("maxWaitMs", 0)) > MAX_WAIT * 1000:
             raise BrokerError("a delay must not exceed 90 days (status 400)", 400, "bad_request")
-        if self._is_duplicate(item):
-            return Receipt(message.id, True, message.job_id)
+        if first := self._duplicated(item):
+            error = message.conflict(first.task)
+            return rejected(error) if error else resolved(Receipt(message.id, True, message.job_id))
         recorded = self._add(item, job.task, job.connection)
         if job.after_commit:
             committed: list[None] = []
             is_pending = job.after_commit(lambda: committed.append(None))
             recorded._exists = lambda: bool(committed) or is_pending()
-        return Receipt(message.id, False, message.job_id)
+        return resolved(Receipt(message.id, False, message.job_id))
 
     async def after_enqueue(self, is_async: bool) -> None:
         if not self._eager or self._runs:
@@ -181,14 +182,16 @@ class Recorder:
         """`Task.schedules` calls this instead of a broker."""
         return self._timers.respond(path, body)
 
-    def _is_duplicate(self, item: dict[str, Any]) -> bool:
+    def _duplicated(self, item: dict[str, Any]) -> RecordedJob | None:
+        """Returns the earlier job because of which a broker would drop this one."""
         message_id, job_id = item["transactionId"], item.get("jobId")
-        return "debounceKey" not in item and bool({message_id, job_id} & self._ids) and any(
-            other.queue == item["queue"] and (
-                (other.id, other.partition) == (message_id, item.get("partition"))
-                or (job_id and other.job_id == job_id and (
-                    other.state in UNFINISHED or str(message_id).startswith(ONCE))))
-            for other in self.enqueued)
+        if "debounceKey" in item or not {message_id, job_id} & self._ids:
+            return None
+        earlier = reversed(self.enqueued)
+        return next((other for other in earlier if other.queue == item["queue"] and (
+            (other.id, other.partition) == (message_id, item.get("partition"))
+            or (job_id and other.job_id == job_id and (
+                other.state in UNFINISHED or str(message_id).startswith(ONCE))))), None)
 
     def _add(self, item: Any, task: str | None, connection: object, depth: int = 0) -> RecordedJob:
         delay = item.get("delayMs", 0) / 1000
@@ -294,7 +297,7 @@ class Recorder:
         if chunk["last"]:
             ids = Counter((item["queue"], item["jobId"]) for item in job._list)
             for item in job._list:
-                if ids[item["queue"], item["jobId"]] > 1 or self._is_duplicate(
+                if ids[item["queue"], item["jobId"]] > 1 or self._duplicated(
                         {**item, "transactionId": None}):
                     raise StepError(f"the job id {item['jobId']} is in use")
             job.children[chunk["name"]] = [

@@ -53,7 +53,7 @@ export interface StepOptions {
   backoffMs?: readonly [first: Duration, longest: Duration];
   /**
    * Limits each call of the step's function. After this time, `job.signal` aborts inside that function. If the function
-   * then throws, the step fails with a `StepOverrunError`.
+   * has read that signal, or throws, the step fails with a `StepOverrunError`.
    */
   timeoutMs?: Duration;
 }

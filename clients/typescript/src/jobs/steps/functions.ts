@@ -8,7 +8,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { clearTimeout, setTimeout } from 'node:timers';
 import { isPostpone, StepError, StepOverrunError } from '../../base/errors.js';
 import { now } from '../../base/time.js';
-import { isGeneratorFunction, isGeneratorObject, neverRan } from '../generators.js';
+import { isGeneratorObject, neverRan } from '../generators.js';
 import { Interrupted } from '../job.js';
 import { OUTPUT } from '../output.js';
 import { tracedStep } from '../tracing.js';
@@ -82,20 +82,21 @@ export class Functions {
     const job = this.#job;
     const startedAt = now();
     // A retry of the step starts without what its previous call has left.
-    step.inner = step.timeoutError = undefined;
+    step.inner = step.timeoutError = step.awareness = undefined;
     step.move('running');
     const cancelTimer = timeoutMs === undefined ? undefined : this.#startTimer(step, timeoutMs);
     const output = step.sort === 'step' ? job[OUTPUT] : undefined;
     output?.startStep(step.name);
     try {
-      if (step.sort === 'step' && isGeneratorFunction(run)) throw new StepError(neverRan(`step ${step.name}`));
       const value = await scopes.run({ job, step }, tracedStep(job, step, run));
       if (step.sort === 'step' && isGeneratorObject(value)) throw new StepError(neverRan(`step ${step.name}`));
-      output?.endStep(step.name, 'completed');
+      const timeout = step.timeoutError ?? step.overrun;
+      if (timeout && this.#isTold(step)) throw timeout;
+      output?.endStep(step.name, this.hasQuit(step) ? 'was cut off' : 'completed');
       return value;
     } catch (cause) {
       // A halt with an `outcome` is a planned end, such as a suspension, so the step has not failed.
-      const isCutOff = job.interruption ?? this.#replay.halted?.outcome;
+      const isCutOff = job.interruption ?? this.#replay.halted?.outcome ?? this.hasQuit(step);
       output?.endStep(step.name, isCutOff ? 'was cut off' : isPostpone(cause) ? 'was postponed' : 'failed');
       throw await this.#toFailure(step, cause, willRetry);
     } finally {
@@ -104,6 +105,15 @@ export class Functions {
       this.#leave(step);
       step.move('active');
     }
+  }
+
+  /** Whether a function that has just ended was told that its job must stop. */
+  hasQuit(step: Operation): boolean {
+    return this.#job.unfinishedBy !== undefined && this.#isTold(step);
+  }
+
+  #isTold(step: Operation): boolean {
+    return step.isTold || Boolean(this.#job.awareness?.isTold);
   }
 
   /**

@@ -251,7 +251,7 @@ export class Lifecycle {
       if (left) replay.halt(leftBranch(left));
       if (replay.halted) await replay.block(operation);
     }
-    if (operation.overrun) throw operation.overrun; // an enclosing step has timed out
+    operation.throwIfOverrun();
     // New work ends the replay, even if changed code has skipped some records.
     if (this.#journal.ahead.size > 0) this.#journal.ahead.clear();
   }
@@ -293,7 +293,7 @@ export class Lifecycle {
       this.#rules.catchesHalts && (isStopped || isPostpone(cause) || !this.reached.has(operation.name));
     if (passesThrough) throw cause;
     if (isStopped) await replay.block(operation);
-    if (operation.overrun) throw operation.overrun;
+    operation.throwIfOverrun();
     if (isPostpone(cause)) {
       operation.hold = cause.hold;
       await replay.pause(operation, 'postponed', cause.delayMs);

@@ -288,8 +288,11 @@ export class Replay {
     const phase = this.#phase;
     if (phase === 'closed' || this.#requests > 0 || this.#passTurn() || this.#deliverNext() || this.#endJoin()) return;
     const operations = [...this.operations].filter(({ state }) => state !== 'deferred');
-    const paused = operations.filter(({ isPaused }) => isPaused);
     const busy = operations.some((each) => !each.isPaused && !this.#cannotFinish(each));
+    // A step that has quit ends the attempt, once the other running steps have finished.
+    const hasQuit = operations.some((each) => each.hasQuit);
+    if (hasQuit && !busy && phase !== 'halted') return this.#job.interrupt(this.#job.stopReason!);
+    const paused = operations.filter(({ isPaused }) => isPaused);
     switch (phase) {
       case 'open':
         return this.#advance(paused, busy);
@@ -334,7 +337,7 @@ export class Replay {
    */
   #deliverNext(): boolean {
     const isWithheld = (each: Operation) =>
-      !this.rules.catchesHalts && (this.halted ?? (this.#job.stopping === 'cancelled' && !each.isInStep));
+      !this.rules.catchesHalts && (this.halted ?? (this.#job.stopReason === 'cancelled' && !each.isInStep));
     const index = this.#ready.findIndex((each) => each.sort === 'request' || !isWithheld(each));
     if (index >= 0) this.#resume(this.#ready.splice(index, 1)[0]!, 'delivered');
     return index >= 0;
@@ -357,17 +360,17 @@ export class Replay {
    */
   #stop(paused: Operation[], busy: boolean): void {
     const job = this.#job;
-    const isCancelled = job.stopping === 'cancelled';
+    const isCancelled = job.stopReason === 'cancelled';
     // These operations may still go on. After a cancellation, they are only those that running steps need to finish.
     const live = paused.filter((each) => (isCancelled ? each.isInStep && !each.wait : !this.#isHeldBack(each)));
     // Without a running step, only a shutdown lets the handler go on, and only while none of its operations is held
     // back.
-    const mayGoOn = busy || (job.stopping === 'shutdown' && live.length === paused.length);
+    const mayGoOn = busy || (job.stopReason === 'shutdown' && live.length === paused.length);
     // The job will run again elsewhere, and that attempt must see the failures that this handler has gone on from.
     const mustSave = !isCancelled && paused.length > 0 && this.#branches.hasUnsaved;
     if (mayGoOn) this.#advance(live, busy);
     else if (mustSave) this.#saveFailures();
-    else job.interrupt(job.stopping!);
+    else job.interrupt(job.stopReason!);
   }
 
   /**
@@ -413,7 +416,7 @@ export class Replay {
   /** Whether the operation is new top-level work of a workflow that has been asked to stop, and so must not start. */
   #isHeldBack({ state, isInStep }: Operation): boolean {
     const wouldStart = state === 'queued' || state === 'resting';
-    return this.rules.finishesSteps && this.#job.stopping !== undefined && !isInStep && wouldStart;
+    return this.rules.finishesSteps && this.#job.stopReason !== undefined && !isInStep && wouldStart;
   }
 
   /** Whether an operation is a task's wait, which suspends the job even from inside a step. */
@@ -424,7 +427,9 @@ export class Replay {
   /** Whether a step's function has reached an operation that does not return in this attempt. */
   #cannotFinish({ state, inner = [] }: Operation): boolean {
     const blocks = (each: Operation) =>
-      each.isPaused ? this.halted !== undefined || this.#suspendsInSteps(each) : this.#cannotFinish(each);
+      each.isPaused
+        ? this.halted !== undefined || each.hasQuit || this.#suspendsInSteps(each)
+        : this.#cannotFinish(each);
     return state === 'running' && inner.some(blocks);
   }
 

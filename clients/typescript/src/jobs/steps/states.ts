@@ -8,6 +8,7 @@
 // lost. The branches then go on one after another. A halt ends the attempt whatever its handler does.
 import type { Hold } from '../../base/errors.js';
 import type { Entry, Wait } from '../../protocol/steps.js';
+import { Awareness } from '../awareness.js';
 import type { SavedError } from './saved-error.js';
 
 /** The phases of an attempt. It only moves down this list, and may skip phases. */
@@ -208,6 +209,10 @@ export class Operation {
   controller?: AbortController;
   /** The error for the step's timeout, once that has passed. */
   timeoutError?: Error;
+  /** What the latest call of the step's function knows. */
+  awareness?: Awareness;
+  /** Whether the function has ended after it was told that the job must stop. */
+  hasQuit = false;
   /**
    * The saved failures whose `next` the handler had not yet reached when it reached this operation. `next` is the
    * operation to which an earlier attempt went on after the failure. If one is still unreached when this operation
@@ -285,6 +290,19 @@ export class Operation {
   /** The timeout error of an enclosing step, at any depth, if that step's timeout has passed. */
   get overrun(): Error | undefined {
     return this.parent?.timeoutError ?? this.parent?.overrun;
+  }
+
+  /** Whether the function, or that of an enclosing step, was told to stop. The latter may have passed that on. */
+  get isTold(): boolean {
+    return Boolean(this.awareness?.isTold) || Boolean(this.parent?.isTold);
+  }
+
+  /** Throws the timeout of an enclosing step to the function that has called this operation. */
+  throwIfOverrun(): void {
+    const { overrun, parent } = this;
+    if (!overrun) return;
+    (parent!.awareness ??= new Awareness()).tell();
+    throw overrun;
   }
 
   /** Whether the operation was called inside the step `other`, at any depth. */

@@ -178,6 +178,8 @@ export class Steps {
     await this.#journal.flush();
     await this.#reported; // the broker would drop progress that arrives after the ack
     if (replay.halted?.outcome) return this.#releaseUnseen(replay.halted.outcome);
+    // A halt has left an operation undone, so the job must not complete, even if its handler has returned.
+    if (job.interruption && job.unfinishedBy && replay.halted) return RELEASED;
     if (job.jobId === undefined || job.interruption) return ending;
 
     // A task cannot list error classes, so the copy of a saved error may send its replay down another branch. That
@@ -212,6 +214,7 @@ export class Steps {
           // interrupted.
           const isCutOff = step.containsStop || step.overrun || this.#job.interruption;
           if (isCutOff) throw error;
+          if (!isPostpone(error) && this.functions.hasQuit(step)) return this.#quit(step);
           // A `Postpone` inside another step of a workflow becomes a pause on this worker, because the end of the
           // attempt would cut the enclosing step off.
           const keepsWorker = !this.#rules.waitsInSteps && step.isInStep;
@@ -223,6 +226,7 @@ export class Steps {
             if (each.isWithin(step)) this.#lifecycle.reached.delete(inner);
           continue;
         }
+        if (this.functions.hasQuit(step)) return this.#quit(step);
         // A task's function may have caught a halt and returned. That value is not the step's result, so it is not
         // saved.
         return step.containsStop ? this.replay.block(step) : this.#journal.save(step, value);
@@ -242,7 +246,7 @@ export class Steps {
     const check = () => {
       if (!this.#rules.catchesHalts) return;
       if (replay.halted?.outcome) throw replay.halted.error;
-      if (job.interruption) job.attemptSignal.throwIfAborted();
+      if (job.interruption) job.signal.throwIfAborted();
     };
     check();
     const json = checked(() => toStored(value), 'the value of progress cannot be stored: ');
@@ -370,6 +374,7 @@ export class Steps {
     await this.#lifecycle.admitWait(operation);
     if (owns) this.#owned.joins.add(operation);
     const list = [...(typeof calls === 'function' ? await this.functions.call(operation, calls) : calls)];
+    if (this.functions.hasQuit(operation)) await this.#quit(operation);
     // With `asList`, no child starts until the list is complete. If the broker already has a part of this list, an
     // earlier attempt has begun it without an id, which starts each chunk at once, and it must go on that way.
     const asList = !this.#journal.lists.includes(name);
@@ -391,6 +396,13 @@ export class Steps {
       .filter(({ kind }) => continues || kind === 'message');
     const error = await this.#journal.release(unseen);
     return error === undefined ? outcome : { status: 'failed', error, errorType: 'QueenError' };
+  }
+
+  /** Blocks an operation that was told to stop. Its value may be incomplete, and its error must not lead to a fallback. */
+  #quit(operation: Operation): Promise<never> {
+    operation.hasQuit = true;
+    this.#journal.recordCutOff(operation);
+    return this.replay.block(operation);
   }
 
   /** Whether a step's own retries apply to this error. */

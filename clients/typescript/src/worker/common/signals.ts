@@ -22,6 +22,15 @@ export function onStopRequest(signal: AbortSignal | undefined, stop: () => void)
   return () => signal.removeEventListener('abort', stop);
 }
 
+/** Gives the stop signals their usual effect in process 1, which would drop them, until the result is called. */
+export function endInitOnSignal(): () => void {
+  const end = (name: NodeJS.Signals) => {
+    if (process.listenerCount(name) === 1) process.exit(128 + constants.signals[name]);
+  };
+  if (process.pid === 1) for (const name of STOP_SIGNALS) process.on(name, end);
+  return () => STOP_SIGNALS.forEach((name) => process.off(name, end));
+}
+
 /**
  * The stop functions of the workers in this process. They share one listener, because the process must stay alive until
  * the last of them has ended.

@@ -143,10 +143,8 @@ export async function serveSupervisor(app: Internals, maxMemoryMb: number, grace
       );
       const handler = subscription?.handlerOf(job.task, job.payload, job.hasRetryDelay);
       if (!handler) throw new QueenError('a child process has no handler for the job; its code may have changed');
-      const context = ChildAttempt.contextOf(job, started);
-      running = new Promise<Outcome>((resolve) => execute(app, { ...started, context }, job, handler, resolve));
+      running = new Promise<Outcome>((resolve) => execute(app, started, job, handler, resolve));
       const outcome = await running;
-      ChildAttempt.leaveContext(job);
       // Node reports an unhandled rejection only after the handler's last microtask. An error that the handler has
       // thrown itself is its outcome in any case. A program that handles such errors may exit, so it gets no wait.
       if (outcome.status === 'completed' && registry.stopsOnRejection?.()) await setImmediate();

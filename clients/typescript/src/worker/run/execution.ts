@@ -4,9 +4,12 @@
 // passes through `execute`, `callIsolated`, `callLogged` if its log is stored, and `callHandler`. The test mode enters
 // at `callIsolated`.
 import { AsyncResource } from 'node:async_hooks';
+import { isPostpone } from '../../base/errors.js';
 import type { Internals } from '../../client/internals.js';
 import type { Attempt } from '../../jobs/attempt.js';
-import { isGeneratorFunction, isGeneratorObject, neverRan, onIteration } from '../../jobs/generators.js';
+import { isBystander } from '../../jobs/awareness.js';
+import { currentJob } from '../../jobs/current-job.js';
+import { isGeneratorObject, neverRan, onIteration } from '../../jobs/generators.js';
 import type { Handler } from '../../jobs/job.js';
 import { RELEASED, type Outcome } from '../../jobs/outcome.js';
 import { OUTPUT } from '../../jobs/output.js';
@@ -35,7 +38,10 @@ export function callIsolated(app: Internals, job: Attempt, handler: Handler, don
   // Only a tracked job, which has a `jobId`, has a stored log.
   const storesLog = app.storesLogs && job.jobId !== undefined && !job.batch;
   const call = storesLog ? callLogged : callHandler;
-  new AsyncResource('queen-broker.job').runInAsyncScope(call, undefined, app, job, handler, done);
+  new AsyncResource('queen-broker.job').runInAsyncScope(() => {
+    currentJob.enterWith(job);
+    call(app, job, handler, done);
+  });
 }
 
 /** Calls a handler while its log lines are stored with the job, and records there how the attempt has ended. */
@@ -54,7 +60,7 @@ function callLogged(app: Internals, job: Attempt, handler: Handler, done: Done):
 
 /** Calls a handler through the middleware. A callback reports the end one microtask sooner than a promise would. */
 function callHandler(
-  { registry: { aroundRun, warn }, producer, log, warnOfGuess }: Internals,
+  { registry: { aroundRun }, producer, log, warnOfGuess }: Internals,
   job: Attempt,
   handler: Handler,
   done: Done,
@@ -81,11 +87,7 @@ function callHandler(
   // if `start` calls the handler without `run`, and `succeed` then tests the result itself.
   let hasUnusedGenerator: boolean | undefined;
   const succeed = (result: unknown) => {
-    if (hasUnusedGenerator ?? isGeneratorObject(result)) {
-      if (isGeneratorFunction(handler.declared)) return fail(new TypeError(neverRan('the handler')));
-      // A handler that is not a generator function may have done its work before it returned one, so its job completes.
-      warn(`a handler of queue ${job.queue} has returned a generator, which nothing runs`);
-    }
+    if (hasUnusedGenerator ?? isGeneratorObject(result)) return fail(new TypeError(neverRan('the handler')));
     job.hasEnded = true;
     if (!job.emitted && !job.batch) return end(complete(result));
     // `run` may have encoded the messages already, but `start` can bypass `run`, and middleware can emit more after it.
@@ -94,11 +96,12 @@ function callHandler(
       .then(() => complete(result))
       .then(end, fail);
   };
+  const call = () => callWatched(job, handler);
   // This is the function that the middleware wraps. It hides the error that suspends a job, because middleware must not
   // take a suspension for a failure.
   const run = async () => {
     try {
-      const result = await (workflow ? job.steps!.run(() => handler.run(job)) : handler.run(job));
+      const result = await (workflow ? job.steps!.run(call) : call());
       hasUnusedGenerator = isGeneratorObject(result);
       if (isGeneratorObject(result)) onIteration(result, () => (hasUnusedGenerator = false));
       if (job.emitted ?? job.batch) await encodeEmitted(producer, job); // in the middleware's context
@@ -110,10 +113,32 @@ function callHandler(
     }
   };
   // `aroundRun` is the middleware. A task without any is called directly.
-  const start = () => (aroundRun.isEmpty && !workflow ? handler.run(job) : aroundRun.call(job, run));
+  const start = () => {
+    if (aroundRun.isEmpty) return workflow ? run() : call();
+    return isBystander.run(true, () => aroundRun.call(job, () => isBystander.run(false, run)));
+  };
   try {
     Promise.resolve(job.hasSteps ? job.steps!.load().then(start) : start()).then(succeed, fail);
   } catch (error) {
     fail(error);
   }
+}
+
+/** Calls the handler itself. If that was told to stop, the call ends as the interruption does. */
+async function callWatched(job: Attempt, handler: Handler): Promise<unknown> {
+  let result: unknown;
+  try {
+    result = await handler.run(job);
+  } catch (error) {
+    if (!isPostpone(error)) interruptIfTold(job);
+    throw error;
+  }
+  if (interruptIfTold(job)) job.attemptSignal.throwIfAborted();
+  return result;
+}
+
+function interruptIfTold(job: Attempt): boolean {
+  const reason = job.awareness?.isTold && job.unfinishedBy;
+  if (reason) job.interrupt(reason);
+  return Boolean(reason);
 }

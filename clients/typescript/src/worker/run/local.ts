@@ -5,12 +5,14 @@ import type { Internals } from '../../client/internals.js';
 import { INTERRUPT_MS } from '../../jobs/attempt.js';
 import type { Started } from '../../jobs/registry.js';
 import { execute } from './execution.js';
+import { reportExits } from './exits.js';
 import type { Runner } from './runner.js';
 
 /** Runs handlers in the worker's own event loop. */
 export function localRunner(app: Internals): Runner {
   let starting: Promise<void> | undefined;
   let started: Started | undefined;
+  reportExits();
   return {
     free: true, // the event loop can always take another call
     kills: false,

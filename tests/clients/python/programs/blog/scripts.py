@@ -63,6 +63,16 @@ def commit_with_a_failing_send() -> None:
     emit("end")
 
 
+def commit_with_the_id_of_another_task() -> None:
+    from .tasks import query, query_async
+    query.options(job_id="order").enqueue()
+    try:
+        with transaction.atomic():
+            query_async.options(job_id="order").enqueue()
+    except QueenError as error:
+        emit("raised", error=type(error).__name__)
+
+
 def schedule_without_a_zone() -> None:
     from .tasks import query
     for declare in query.schedule, partial(query.schedules.set, "a"):

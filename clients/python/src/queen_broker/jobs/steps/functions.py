@@ -14,7 +14,7 @@ from typing import Any
 from ...base.asyncio_internals import awaited_thread
 from ...base.greenlets import running_loop
 from ...errors import Postpone, StepError, StepOverrunError, Unwind, causes, decisive
-from ..generators import is_generator, is_unfinished, never_ran
+from ..generators import is_unfinished, never_ran
 from ..interruption import new_event
 from ..tracing import step_span
 from .job_protocol import StepJob
@@ -67,7 +67,10 @@ class Functions:
             for the inner steps that still run, so that the retry does not run beside them.
         """
         step.error = step.timeout_error = step.inner = value = None
+        step._saw_stop = step.got_stop = False
         step.move("running")
+        if timeout is not None:
+            step.interrupted = new_event(self._job._tell, step)
         timer = None if timeout is None else _Timer(self, step, timeout)
         token = ENCLOSING.set(step)
         ending = "was cut off"
@@ -81,16 +84,19 @@ class Functions:
                     # A step of a plain handler has no asyncio `task`, and cannot await. A fan-out
                     # always passes a coroutine of the library, which then blocks instead.
                     if (step.task or step.sort == "fan-out") and inspect.isawaitable(value):
-                        value = await (self._await_apart(step, value, timer)
-                                       if self._runs_apart(step) else value)
-                    elif step.sort == "step":
-                        _check_that_it_ran(step, function, value)
+                        if self._runs_apart(step):
+                            value = await self._await_apart(step, value, timer)
+                        else:
+                            value = await value
+                            step.got_stop |= self._job._got_stop
+                    self.check_value(step, value)
             except Exception as error:
                 # After a timeout, the step fails with that, whatever its function has raised.
                 step.error = step.timeout_error or error
                 if step.error is not error:
                     step.error.__cause__ = error
-            ending = _ending_of(step.error)
+            if not self.has_quit(step):
+                ending = _ending_of(step.error)
             if step.inner and step.error and (will_retry or step.timeout_error):
                 await self._join(step, step.error)
         except Detached:
@@ -108,6 +114,26 @@ class Functions:
         self.leave(step)
         return value
 
+    def check_value(self, step: Operation, value: object) -> None:
+        """Raises if a function has returned although it may not have done its work."""
+        if inspect.iscoroutine(value) and not step.task:
+            value.close()
+            raise StepError(f"step {step.name} has returned a coroutine, which a plain handler "
+                            "cannot run; make the handler async, and use step_async")
+        if is_unfinished(value):
+            raise StepError(never_ran(f"step {step.name}"))
+        if (timeout := step.timeout_error or step.overrun) and self._is_told(step):
+            raise timeout
+
+    def has_quit(self, step: Operation) -> bool:
+        """Whether a function that has just ended was told that its job must stop."""
+        return bool(self._job._unfinished_by) and self._is_told(step)
+
+    def _is_told(self, step: Operation) -> bool:
+        """The code around a step may have passed on what it has seen, so that counts too."""
+        return step.got_stop or self._job._saw_stop or any(
+            each._saw_stop for each in (step, *step.ancestors()))
+
     def leave(self, step: Operation) -> None:
         """Moves a step out of the state `running` after its function has ended.
 
@@ -120,7 +146,7 @@ class Functions:
             if any(each.state == "stopped" and not each.has_lost for each in step.inner):
                 self.cut_off(step)
                 raise Unwind(f"the attempt ends in step {step.name}")
-        if step.error and self._job.interruption:
+        if step.error and self._job._interruption:
             self._journal.record_cut_off(step)
         step.move("active")
 
@@ -180,12 +206,14 @@ class Functions:
                 await asyncio.wait([function])
             except asyncio.CancelledError:
                 is_cancelled = True
-                if step.overrun and not self._job.interruption:  # an enclosing step has timed out
-                    _cancel_after_threads(function)
+                if step.overrun and not self._job._interruption:  # an enclosing step has timed out
+                    _cancel_after_threads(function, step)
                 elif self._may_detach():
                     replay.detached[step] = function
                     raise Detached from None
-                elif not function.cancel():
+                elif function.cancel():
+                    step.got_stop = True
+                else:
                     # The function has just ended, so the step keeps its outcome. The caller's next
                     # operation raises the cancellation instead.
                     replay.cancelled_late.add(step.task)
@@ -223,7 +251,6 @@ class _Timer:
         self._seconds = seconds
         self._lock = threading.Lock()
         self._pending: asyncio.TimerHandle | threading.Timer | None
-        step.interrupted = new_event()
         with self._lock:
             self._pending = self._after(seconds, self._expire)
 
@@ -257,7 +284,7 @@ class _Timer:
         self._functions.time_out(
             step, StepOverrunError(f"step {step.name} timed out after {self._seconds:g} s"))
         if self.function:
-            _cancel_after_threads(self.function)
+            _cancel_after_threads(self.function, step)
         self._pending = self._after(_STOP_TIME, lambda: self._functions.give_up(step))
 
 
@@ -268,22 +295,12 @@ def _ending_of(error: BaseException | None) -> str:
     return "was postponed" if isinstance(decisive(error), Postpone) else "failed"
 
 
-def _check_that_it_ran(step: Operation, function: object, value: object) -> None:
-    """Raises StepError if the call has only created a coroutine or a generator."""
-    if inspect.iscoroutine(value):
-        value.close()
-        raise StepError(f"step {step.name} has returned a coroutine, which a plain handler cannot "
-                        "run; make the handler async, and use step_async")
-    if is_unfinished(value) and is_generator(function):
-        raise StepError(never_ran(f"the function of step {step.name}"))
-
-
-def _cancel_after_threads(function: asyncio.Future[Any]) -> None:
-    """Cancels a task as soon as it is not waiting for a thread.
+def _cancel_after_threads(function: asyncio.Future[Any], step: Operation) -> None:
+    """Cancels a step's task as soon as it is not waiting for a thread.
 
     Cancelling it during `to_thread` would leave that thread running, and lose its value.
     """
     if thread := awaited_thread(function):
-        thread.add_done_callback(lambda _: _cancel_after_threads(function))
-    else:
-        function.cancel()
+        thread.add_done_callback(lambda _: _cancel_after_threads(function, step))
+    elif function.cancel():
+        step.got_stop = True

@@ -29,8 +29,10 @@ class StepJob(TracedJob, Protocol):
 
     payload: Any
     last_attempt: bool
-    stopping: Interruption | None
+    _stopping: Interruption | None
     """Why the job has been asked to stop, by `_stop` or `_interrupt`."""
+    _saw_stop: bool
+    _got_stop: bool
     _settings: QueueSettings
     _resets: Resets
     """How often the job has been restarted, and how often a retry has forgotten each step."""
@@ -42,6 +44,11 @@ class StepJob(TracedJob, Protocol):
     @property
     def _output(self) -> StepOutput | None:
         """The job's log and written values, or None until `_with_output` has created them."""
+
+    @property
+    def _unfinished_by(self) -> Interruption | None: ...
+
+    def _tell(self, owner: Any = None) -> None: ...
 
     def _with_output(self) -> StepOutput: ...
 

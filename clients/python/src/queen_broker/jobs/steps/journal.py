@@ -337,7 +337,7 @@ class Journal:
 
     def _interrupt(self, interruption: Interruption) -> NoReturn:
         self._job._interrupt(interruption)
-        raise Unwind(f"{self._job} must stop: {self._job.interruption}")
+        raise Unwind(f"{self._job} must stop: {self._job._interruption}")
 
     def _answered(self, request: Future[Any]) -> None:
         self.requests.discard(request)

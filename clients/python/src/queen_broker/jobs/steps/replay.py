@@ -280,6 +280,7 @@ class Replay:
         """
         for operation in list(self.operations):
             if task := operation.task:
+                self._job._got_stop = True
                 with suppress(RuntimeError):  # its loop is closed
                     task.get_loop().call_soon_threadsafe(task.cancel)
         await self._until(lambda: not any(each.state == "running" for each in self._alive()))
@@ -514,7 +515,7 @@ class Replay:
                 operation.has_checked_rivals = not has_finished
         elif any(not each.due or ((stays or postpones) and each.due <= now) for each in waits):
             await self._poll(waits)
-        elif stays and not self._job.interruption:
+        elif stays and not self._job._interruption:
             return min([rest, *(each.due - now for each in waits)])
         elif live and journal.unsaved and not attempt.ended:
             await journal.save_failures(live[0].names)
@@ -539,11 +540,12 @@ class Replay:
         Unless the attempt has another reason to end, this suspends or postpones the job.
         """
         attempt, job = self._attempt, self._job
-        handler_runs = not (attempt.ended or attempt.phase == "closed" or job.interruption)
+        handler_runs = not (attempt.ended or attempt.phase == "closed" or job._interruption)
         # A workflow that was asked to stop is interrupted, unless it can suspend at its waits.
-        if attempt.phase == "stopping" and job.stopping and (
-                not live or any(map(self.stops.is_held_back, live))):
-            job._interrupt(job.stopping)
+        is_stopped = attempt.phase == "stopping" and (
+            not live or any(map(self.stops.is_held_back, live)))
+        if job._stopping and (is_stopped or any(each.has_quit for each in list(self.operations))):
+            job._interrupt(job._stopping)
         elif live and not attempt.ended:
             attempt.halt(self._to_halt(live, waits))
         attempt.enter("closed")

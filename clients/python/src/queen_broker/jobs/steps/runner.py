@@ -53,7 +53,7 @@ class StepRunner:
         If the handler has cancelled it, as `asyncio.wait_for` does, later attempts must take the
         same course. The operation then gets an entry of the kind "abandoned".
         """
-        if self._job.interruption:
+        if self._job._interruption:
             self._branches.ended_at = operation.name  # after a timeout, this is the failed step
             self._attempt.enter("closed")
         is_wait = (operation.sort in ("wait", "receive") or operation.wait
@@ -103,8 +103,7 @@ class StepRunner:
             if rest is not None:
                 step.due = monotonic() + rest / 1000
                 await self._replay.pause(step, "resting")
-            if overrun := step.overrun:  # an enclosing step has timed out
-                raise overrun
+            step.raise_if_overrun()
             started_at = monotonic()
             try:
                 value = await self._functions.call(
@@ -112,9 +111,11 @@ class StepRunner:
             except Detached:  # the handler has cancelled the step, but its function goes on
                 self._detach(step, started_at)
                 raise
-            if not (error := step.error):
+            if error := step.error:
+                await self.check_failure(step, error)
+            await self.stop_if_quit(step)
+            if not error:
                 return await self.save(step, value, started_at)
-            await self.check_failure(step, error)
             # `decisive` looks inside an exception group. A `Postpone` gets here only inside another
             # step, where it acts as a back-off that uses no retry.
             if isinstance(postponed := decisive(error), Postpone):
@@ -134,10 +135,9 @@ class StepRunner:
         must not be saved as this operation's failure. Nor must a `Postpone`.
         """
         # `catches_halts` is true for a task. A workflow gets Unwind, which is not an Exception.
-        if self._job.interruption:
+        if self._job._interruption:
             raise error if self._rules.catches_halts else Unwind()
-        if operation.overrun:
-            raise operation.overrun
+        operation.raise_if_overrun()
         if isinstance(postponed := decisive(error), Postpone):
             if self._rules.catches_halts:
                 raise error
@@ -146,6 +146,16 @@ class StepRunner:
             if operation.parent not in self._replay.operations:
                 operation.due = monotonic() + postponed.delay
                 await self._replay.pause(operation, "postponed")
+
+    async def stop_if_quit(self, operation: Operation) -> None:
+        """Ends the attempt, once the other steps have finished, if the function was told to stop.
+
+        Its value may be incomplete, and its error must not lead to a fallback.
+        """
+        if self._functions.has_quit(operation):
+            operation.has_quit = True
+            self._journal.record_cut_off(operation)
+            await self._replay.pause(operation, "blocked")  # raises when the attempt has closed
 
     def _may_retry(self, error: BaseException) -> bool:
         """Whether a step's retries apply to this error.
@@ -166,7 +176,10 @@ class StepRunner:
         async def finish() -> None:
             try:
                 value = await function
+                step.got_stop |= self._job._got_stop
+                self._functions.check_value(step, value)
                 self._functions.leave(step)
+                await self.stop_if_quit(step)
                 await self.save(step, value, started_at)
             except (Exception, asyncio.CancelledError, Unwind):
                 if step.state == "running":

@@ -292,6 +292,12 @@ class Operation:
     """For a step with a timeout, the event that `Job.interrupted` returns inside its function."""
     timeout_error: Exception | None = None
     """The error with which the step fails, once its timeout has passed."""
+    _saw_stop: bool = False
+    """Whether its function has seen a request to stop. That counts for the steps inside it too."""
+    got_stop: bool = False
+    """Whether its function has got an exception that stops it."""
+    has_quit: bool = False
+    """Whether its function has ended after it was told that the job must stop."""
     owns: bool = False
     """Whether this is an `invoke` whose child must stop if the job goes on without it."""
     has_checked_rivals: bool = False
@@ -337,6 +343,12 @@ class Operation:
         if self.parent:
             yield self.parent
             yield from self.parent.ancestors()
+
+    def raise_if_overrun(self) -> None:
+        """Raises the timeout of an enclosing step in the function that has called the operation."""
+        if self.parent and (overrun := self.overrun):
+            self.parent.got_stop = True
+            raise overrun
 
     def move(self, state: State) -> None:
         assert state in _MOVES[self.state], f"{self.name} is {self.state}, and cannot be {state}"

@@ -116,8 +116,8 @@ class Steps:
             await self._release_unseen(TAKEN)  # the next run gets both signals and messages
         if attempt.lacks_key or attempt.suspension:
             return None
-        if job.interruption:
-            if job.interruption == "timeout" and branches.ended_at:
+        if job._interruption:
+            if job._interruption == "timeout" and branches.ended_at:
                 await branches.report(branches.ended_at)  # the step that the timeout has hit
             # A closed attempt has left steps undone, so the job must not complete, even if its
             # handler has returned.
@@ -228,7 +228,8 @@ class Steps:
     async def progress(self, value: object, wait: bool) -> None:
         """Reports progress. While a workflow replays, the value is old and is not sent."""
         is_in_step = self._rules.finishes_steps and self.replay.enclosing()
-        if self._job.interruption or (self._attempt.suspension and not is_in_step):
+        if self._job._interruption or (self._attempt.suspension and not is_in_step):
+            self._job._tell()
             raise Unwind(f"{self._job} must stop")
         try:
             text = f'{{"op":"progress","value":{to_stored(value)}}}'
@@ -293,12 +294,12 @@ class Steps:
             each.state == "queued" and replay.stops.is_held_back(each) for each in operations)
         try:
             awaits_steps = error or self._rules.finishes_steps or self._attempt.suspension
-            if awaits_steps and not job.interruption:
+            if awaits_steps and not job._interruption:
                 await replay.drain()
-            if owes_steps and job.stopping:
-                job._interrupt(job.stopping)
+            if owes_steps and job._stopping:
+                job._interrupt(job._stopping)
         finally:
-            if job.interruption:
+            if job._interruption:
                 try:
                     await replay.abort()
                 except asyncio.CancelledError:
@@ -335,9 +336,9 @@ class Steps:
     def _reach(self, name: str, sort: Sort) -> Operation:
         """Validates a call of the handler, and returns its new operation with any saved entry."""
         journal, branches = self.journal, self.branches
-        if self._job.interruption:
+        if self._job._interruption:
             self._attempt.enter("closed")
-            raise Unwind(f"{self._job} must stop: {self._job.interruption}")
+            raise Unwind(f"{self._job} must stop: {self._job._interruption}")
         try:
             check_name("the name of a step", name)
         except ValueError as error:
@@ -402,7 +403,10 @@ class Steps:
             given = calls() if callable(calls) else calls
             if running_loop() and inspect.isawaitable(given):
                 given = await given
-            return await children.create(journal, head, given, self._job._encrypted_queue,
+            listed = list(given)
+            if self.functions.has_quit(operation):
+                raise StepError(f"the list of children of {operation.name} may be incomplete")
+            return await children.create(journal, head, listed, self._job._encrypted_queue,
                                          self._attempt.handler.resume_priority)
 
         operation.owns = timeout.owns
@@ -413,6 +417,7 @@ class Steps:
         count = await self.functions.call(operation, create)
         if error := operation.error:
             await self._runner.check_failure(operation, error)
+            await self._runner.stop_if_quit(operation)
             # A plain QueenError means that the request has failed, but the list may be stored. The
             # handler must not go on to a fallback while those children run.
             if type(error) is QueenError:

@@ -20,11 +20,13 @@ class StopPolicy:
     def must_stop(self, operation: Operation) -> bool:
         """Whether the operation can make no further move in this attempt."""
         attempt = self._attempt
+        if operation.has_quit:
+            return True
         # A request, such as a progress report, is not stored and starts no work.
         if attempt.phase == "open" or operation.sort == "request":
             return False
         halt = attempt.halted
-        if self._job.interruption or (halt and halt.reason in ("failed", "undecryptable")):
+        if self._job._interruption or (halt and halt.reason in ("failed", "undecryptable")):
             return True
         # This holds even inside a running step, because a cancelled job must not wait any longer.
         if self.is_cancelled and operation.state == "waiting":
@@ -47,13 +49,13 @@ class StopPolicy:
 
     def is_held_back(self, operation: Operation) -> bool:
         """Whether a step or wait of a workflow may not start, because the job was asked to stop."""
-        return bool(self._job.stopping and self._rules.finishes_steps
+        return bool(self._job._stopping and self._rules.finishes_steps
                     and not _is_in_step(operation)
                     and operation.state in ("queued", "resting"))  # before its first or next try
 
     @property
     def is_cancelled(self) -> bool:
-        return self._job.stopping == "cancelled"
+        return self._job._stopping == "cancelled"
 
 
 def _is_in_step(operation: Operation) -> bool:

@@ -71,9 +71,7 @@ class _Listener:
         elif number == signal.SIGINT and not self.ignores(number):
             signal.signal(number, signal.SIG_DFL)
             signal.raise_signal(number)
-            # Process 1 of a container survives a signal that has no handler. It exits with the
-            # status by which a shell reports that signal.
-            os._exit(128 + number)
+            _exit_as_init(number, frame)
 
     def previous(self, number: int) -> Any:
         """Returns the handler that this one has replaced, skipping those of ended workers."""
@@ -117,7 +115,19 @@ class _Listener:
 
     @property
     def _has_host(self) -> bool:
-        return callable(self.previous(signal.SIGTERM))
+        previous = self.previous(signal.SIGTERM)
+        return callable(previous) and previous is not _exit_as_init
+
+
+def end_init_on_sigterm() -> None:
+    """Gives SIGTERM its usual effect in process 1 of a container, which would otherwise drop it."""
+    if os.getpid() == 1 and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
+        signal.signal(signal.SIGTERM, _exit_as_init)
+
+
+def _exit_as_init(number: int, _: FrameType | None) -> None:
+    """Process 1 survives a signal without a handler, so it exits with a shell's status for that."""
+    os._exit(128 + number)
 
 
 @cache

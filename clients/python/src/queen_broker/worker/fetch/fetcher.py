@@ -144,7 +144,7 @@ class Fetcher:
             return True
         # A running workflow will soon save a step, and its lease is `at_risk` if a renewal is late.
         return self._has_workflows and any(
-            call.handler.is_workflow and call.job.lease.at_risk and not call.job.interruption
+            call.handler.is_workflow and call.job.lease.at_risk and not call.job._interruption
             for call in self._pool.slots.running)
 
     @contextmanager

@@ -142,7 +142,7 @@ class _Child:
         if outcome:
             return outcome
         fate = await self.stop()
-        if job.interruption or not is_cause:
+        if job._interruption or not is_cause:
             return RELEASED
         return failed(job, f"the job's process {fate}", "Crash")
 
@@ -231,7 +231,7 @@ class Supervisor:
     def ask_to_stop(self, execution: Execution, reason: Interruption) -> None:
         if child := self._running.get(execution):
             # The child decides whether to interrupt, because only it knows if a step is running.
-            execution.job.stopping = reason
+            execution.job._stopping = reason
             child.channel.send(("stop", reason))
         elif execution.handler.is_workflow:  # it has not started, and `_supervise` will release it
             execution.job._interrupt(reason)
@@ -269,7 +269,7 @@ class Supervisor:
                 execution, owner = await self._executions.get()
                 outcome = RELEASED
                 # The child may have died, or the job been interrupted, during the wait.
-                if child.usable and not execution.job.interruption:
+                if child.usable and not execution.job._interruption:
                     self._running[execution] = child
                     outcome = await child.run(execution, self._link)
                     del self._running[execution]

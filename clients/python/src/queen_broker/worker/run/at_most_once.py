@@ -55,7 +55,7 @@ async def run_at_most_once(
     if (response := await write(job._message_id, record["attempts"] + 1))["status"] != "saved":
         return _not_started(job, response)
 
-    starts = not job.interruption  # the job may have been interrupted during those requests
+    starts = not job._interruption  # the job may have been interrupted during those requests
     outcome = await run() if starts else RELEASED
     # RELEASED has the status "postponed" too, but comes from an interruption of the handler.
     asks_to_return = outcome["status"] in ("postponed", "suspended") and outcome != RELEASED

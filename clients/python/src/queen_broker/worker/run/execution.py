@@ -15,8 +15,9 @@ from typing import Any
 
 from ...base.background import complete
 from ...base.greenlets import running_loop
-from ...errors import drop_tracebacks
-from ...jobs.generators import is_generator, is_unfinished, never_ran
+from ...errors import Postpone, Unwind, decisive, drop_tracebacks
+from ...jobs.generators import is_unfinished, never_ran
+from ...jobs.interruption import IN_MIDDLEWARE
 from ...jobs.job import CURRENT_JOB, Handler, Job
 from ...jobs.middleware import RunHooks, around
 from ...jobs.steps.states import ATTEMPT, Attempt, Link
@@ -79,7 +80,7 @@ class Execution:
         outcome = await self._run(hooks, wait)
         # An interrupted handler has the outcome RELEASED. After a timeout, the control loop
         # replaces that with a failure, so the log must say "failed".
-        is_late = self.job.interruption == "timeout" and outcome["status"] != "completed"
+        is_late = self.job._interruption == "timeout" and outcome["status"] != "completed"
         output.end_attempt("failed" if is_late else ending_of(outcome))
         return outcome
 
@@ -88,7 +89,7 @@ class Execution:
         job, attempt, result = self.job, self.job._attempt, None
         emits: Emits = {}
         CURRENT_JOB.set(job)
-        if job.interruption:
+        if job._interruption:
             return RELEASED
         self.started_at = monotonic()
         with hooks.scope(job):  # a Sentry scope of the job's own, if the application uses Sentry
@@ -100,7 +101,11 @@ class Execution:
                     # one of the handler's own timers could expire during that request.
                     if job.has_steps:
                         await job._tracked().journal.load()
+                if hooks.hooks:
+                    IN_MIDDLEWARE.set(True)
                 async with around(hooks.hooks, job, is_async=not wait):
+                    if hooks.hooks:
+                        IN_MIDDLEWARE.set(False)
                     job.result = result = await (
                         self._call_tracked(attempt, wait) if attempt else self._call(wait))
                     # The messages of `job.emit` are encoded while the middleware's context, such as
@@ -108,7 +113,7 @@ class Execution:
                     if job._emitted or job.batch:
                         await encode_emitted(job, emits, hooks, is_async=not wait)
                 if result is not None and is_unfinished(result):  # a generator with code left
-                    self._report_generator()
+                    raise TypeError(never_ran("the handler"))
                 # The middleware may have emitted further messages after the handler.
                 if hooks.hooks:
                     await encode_emitted(job, emits, hooks, is_async=not wait)
@@ -119,7 +124,7 @@ class Execution:
                 if self._lacks_key():
                     return UNDECRYPTABLE
                 # A handler that stops because it is interrupted has not failed.
-                return RELEASED if job.interruption else raised(job, self.handler, error)
+                return RELEASED if job._interruption else raised(job, self.handler, error)
             if attempt and self._lacks_key():  # also if the handler has caught that error
                 return UNDECRYPTABLE
             return returned(job, self.handler, result, emits)
@@ -147,10 +152,26 @@ class Execution:
 
         `watch` wraps the awaitable. The steps of a tracked job thus learn of its task and its end.
         """
-        result = self.handler.run(self.job)
-        if result is not None and inspect.isawaitable(result):
-            return wait(self, watch(result)) if wait else await watch(result)
+        try:
+            result = self.handler.run(self.job)
+            if result is not None and inspect.isawaitable(result):
+                result = wait(self, watch(result)) if wait else await watch(result)
+        except Exception as error:
+            if not isinstance(decisive(error), Postpone):
+                self._interrupt_if_told()
+            raise
+        if self.job._stopping and self._interrupt_if_told():
+            raise Unwind(f"{self.job} must stop: {self.job._interruption}")
         return result
+
+    def _interrupt_if_told(self) -> bool:
+        """Interrupts the job if its handler, which has just ended, was told to stop."""
+        job = self.job
+        is_told = job._got_stop or any(each._saw_stop for each in (job, *job.batch))
+        if is_told and (reason := job._unfinished_by):
+            job._interrupt(reason)
+            return True
+        return False
 
     async def _call_tracked(self, attempt: Attempt, wait: Wait | None) -> Any:
         """Calls the handler of a tracked job, and then lets its steps end.
@@ -174,16 +195,6 @@ class Execution:
         if error:
             raise error
         return result
-
-    def _report_generator(self) -> None:
-        """Fails the job if its handler is a generator function, whose body has never run.
-
-        Any other handler that returns a generator may have done its work, so it only gets a
-        warning.
-        """
-        if is_generator(self.handler.function):
-            raise TypeError(never_ran("the handler"))
-        self.handler.warn("the handler has returned a generator, which nothing runs")
 
     def _lacks_key(self) -> bool:
         """Whether the broker could not decrypt the job's steps."""

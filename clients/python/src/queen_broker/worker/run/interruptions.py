@@ -76,7 +76,7 @@ class Interruptions:
         """Stops the calls whose job has been cancelled, or whose lease is lost."""
         for call in self._slots.running:
             job = call.job
-            if job.interruption:
+            if job._interruption:
                 continue
             # A call with a `plan` is a batch. Only a lost lease stops it, because the cancellation
             # of one job must not interrupt the others.
@@ -154,7 +154,7 @@ class Interruptions:
             self._state.options.grace_seconds, self._end_grace, call, reason)
 
     def _end_grace(self, call: Call, reason: Interruption) -> None:
-        if not call.job.interruption:
+        if not call.job._interruption:
             log.warning("%s is interrupted, because the grace period has ended", call.job)
             self._runner.interrupt(call, reason)
 

@@ -15,9 +15,10 @@ from typing import Any
 from ...base.background import Mailbox, Threads
 from ...base.own_log import enable_own_loggers
 from ...jobs.context import call_hook
-from ...jobs.generators import is_unfinished
+from ...jobs.generators import is_unfinished, never_ran
 from ...jobs.job import Interruption
 from ...jobs.registry import Registry
+from ...jobs.stored_log import require_handler
 from ..report.outcome import Outcome
 from .execution import Execution
 from .executor_calls import ExecutorCalls
@@ -54,10 +55,10 @@ class LocalRunner:
             self._threads.start(partial(self._run_in_thread, execution, owner))
 
     def ask_to_stop(self, execution: Execution, reason: Interruption) -> None:
-        if not execution.job.interruption:
+        if not execution.job._interruption:
             execution.job._stop(reason)
             # `_stop` may interrupt a workflow at once, if it has no running step to finish.
-            if execution.job.interruption:
+            if execution.job._interruption:
                 self._to_handlers.post(self._cancel, execution)
 
     def interrupt(self, execution: Execution, interruption: Interruption) -> None:
@@ -91,7 +92,7 @@ class LocalRunner:
         """
         ended.free_frames()
         job = ended.job
-        was_cut_off = job.interruption and outcome["status"] != "completed"
+        was_cut_off = job._interruption and outcome["status"] != "completed"
         if was_cut_off and self._calls.running(job):
             # The handler's threads still run. Free its slot, but keep the outcome until they end,
             # because the ack would let a retry, a failure hook or the job's parent run beside them.
@@ -117,7 +118,7 @@ class LocalRunner:
         # A task that has not started is not cancelled, because it would then report no outcome. It
         # notices the interruption itself.
         if execution.task and execution.started_at is not None:
-            execution.task.cancel()
+            execution.job._got_stop |= execution.task.cancel()
 
     def _wait(self, execution: Execution, awaitable: Awaitable[Any]) -> Any:
         """Blocks a plain handler's thread while the application's loop runs its awaitable."""
@@ -126,7 +127,7 @@ class LocalRunner:
         async def run() -> None:
             try:
                 execution.task = asyncio.current_task()
-                if execution.job.interruption:
+                if execution.job._interruption:
                     # The interruption came before this task existed, so nothing has cancelled it.
                     self._loop.call_soon(self._cancel, execution)
                 result.set_result(await awaitable)
@@ -145,17 +146,17 @@ async def local_runner(
     # The threads are set up first, because a start hook may apply gevent's patch.
     threads = threads or Threads("queen-handler")
     for hook in registry.on_start:
-        await _call(registry, hook)
+        await _call(hook)
     enable_own_loggers()  # a hook may have called `dictConfig`, which disables existing loggers
     async with AsyncExitStack() as stack:
         for hook in registry.on_stop:
-            stack.push_async_callback(_call, registry, hook)
+            stack.push_async_callback(_call, hook)
+        if registry.stores_logs:
+            require_handler()
         # The runner is created last, because a start hook may configure Django or an error tracker.
         yield stack.enter_context(closing(LocalRunner(registry, control_loop, threads)))
 
 
-async def _call(registry: Registry, hook: Callable[[], Any]) -> None:
-    """Calls a start or stop hook, and warns if it returns a generator."""
+async def _call(hook: Callable[[], Any]) -> None:
     if is_unfinished(await call_hook(hook)):
-        registry.warnings.warn("a start or stop hook has returned a generator, which nothing runs; "
-                               "declare one hook for the start and one for the stop, without yield")
+        raise TypeError(never_ran("a start or stop hook"))

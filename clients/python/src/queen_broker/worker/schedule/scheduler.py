@@ -131,7 +131,7 @@ class Scheduler:
         """
         # `held` means that another job has throttled the queue, and "hold" that this job has
         # throttled its partition or the queue. Either way, waiting jobs must be released.
-        is_disturbed = call.job.interruption or call.held or "hold" in outcome
+        is_disturbed = call.job._interruption or call.held or "hold" in outcome
         if is_disturbed or not self.accepts_jobs:
             return []
         if self.subscription.has_batches and self._may_involve_batch(call):
