@@ -35,9 +35,9 @@ class Site:
         return f"array[{', '.join(row('row(' + ', '.join(['%s'] * len(item)) + ')', item) for item in items)}]" \
                f"::queen.{type_name}[]"
 
-    def requests(self, completions, pops, candidates):
+    def requests(self, completions, pops, candidates, pop_type="pop_v2"):
         """The first three arguments of log_consume_v5."""
-        return ", ".join(map(self.array, ("completion", "pop_v2", "candidate"), (completions, pops, candidates)))
+        return ", ".join(map(self.array, ("completion", pop_type, "candidate"), (completions, pops, candidates)))
 
     def pass_seconds(self, seconds):
         self.rows("select setval('public.seconds', last_value + %s) from public.seconds", seconds)

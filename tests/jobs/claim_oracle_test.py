@@ -72,10 +72,11 @@ class Oracle(Case):
                    or c.shared and c.lease_expires_at > r.due)"""))
 
     def compare_call(self, history, seen):
-        *requests, shared, chooses = history.call()
-        arguments = f"{site.requests(*requests)}, false, null, {shared}"
+        completions, pops, candidates, shared, chooses = history.call()
+        arguments = f"{site.requests(completions, pops, candidates)}, false, null, {shared}"
+        earlier = site.requests(completions, [pop[:-1] for pop in pops], candidates, pop_type="pop")
         with database.transaction(force_rollback=True):
-            expected = effects(history.queue, "oracle.log_consume_v3", arguments)
+            expected = effects(history.queue, "oracle.log_consume_v3", f"{earlier}, false, null, {shared}")
         with database.transaction():
             actual = effects(history.queue, "tests.consume", arguments)
         seen.update(delivery.split(",")[3] for delivery in actual["deliveries"])

@@ -1,7 +1,8 @@
 """What a library's consumer relies on: its own limits, and the check of its leases."""
 import uuid
+from itertools import product
 
-from harness import Broker, Case, Queue, column, unique
+from harness import DAY, Broker, Case, Queue, column, unique
 
 MODES = ({"ordering": "partition"}, {"ordering": "partition", "ackMode": "individual"}, {"ordering": "none"})
 
@@ -75,6 +76,18 @@ class DeliveryLimit(Case):
         for mode in MODES:
             self.assertEqual(len(consume(stream("a", maxDeliveries=5, **mode), lambda *_: None, maxDeliveries=2)), 5)
             self.assertEqual(len(consume(stream("a", **mode), lambda _, n: "completed" if n > 12 else None)), 13)
+
+
+class LongDelays(Case):
+    def test_a_nack_can_wait_for_90_days(self):
+        for mode, days in product(MODES, (24, 25, 90)):
+            queue = stream("a", **mode)
+            broker.ack(queue.take(), "postponed", delayMs=days * DAY)
+            hours = broker.sql(
+                "select round(extract(epoch from coalesce(r.visible_at, c.lease_expires_at) - now()) / 3600) "
+                "from queen.log_consumers c left join queen.log_runs r using (partition_id) "
+                f"where partition_id in {queue.partitions}")
+            self.assertEqual(int(hours), days * 24)
 
 
 class Recommendations(Case):

@@ -94,3 +94,12 @@ class MissingKey(Case):
         push(queue, "before", "secret", "after")
         [entry] = other.post("/fetch", entries=[{"queue": queue.name, "offset": 0}])["entries"]
         self.assertEqual((column(entry["records"], "payload"), entry["error"]), (["before"], "UNDECRYPTABLE"))
+
+
+class Producers(Case):
+    def test_a_write_only_token_can_ask_whether_its_queue_is_encrypted(self):
+        for queue, encrypted in ((Queue(broker, encryptionEnabled=True), True), (Queue(broker), False),
+                                 (Queue(broker, "missing"), False)):
+            path = queue.path + "/encryption"
+            self.assertEqual(broker.using("write-only", [queue.name]).get(path), {"encrypted": encrypted})
+            self.assertEqual(broker.using("write-only", ["other"]).call("GET", path)[0], 403)

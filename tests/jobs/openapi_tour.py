@@ -130,6 +130,7 @@ def queues(broker: Broker) -> None:
     for path, body in (("limits", {"running": 1}), ("weights", {"weight": 2}), ("holds", None)):
         broker.native("PUT", f"{queue.path}/{path}/k", body)
         broker.native("DELETE", f"{queue.path}/{path}/k")
+    broker.get(queue.path + "/encryption")
     broker.post(queue.path + "/find-jobs", args={"": 1})
     broker.post(queue.path + "/remove-matching", taskName="t", dryRun=True)
     broker.post(queue.path + "/purge-key", key="k")

@@ -83,7 +83,7 @@ class Moves(Case):
         queue = Queue(broker)
         broker.ack(queue.start(), "failed", delayMs=HOUR)
         before = queue.job()
-        for body in ({}, {"delayMs": -1}, {"delayMs": "5"}, {"delayMs": 8 * DAY}, {"delayMs": 1e300}, {"delay": 5},
+        for body in ({}, {"delayMs": -1}, {"delayMs": "5"}, {"delayMs": 91 * DAY}, {"delayMs": 1e300}, {"delay": 5},
                      {"deliverAt": "2020-01-01T00:00"}, {"deliverAt": "2020-01-01T00:00Z", "delayMs": 1}):
             self.assertEqual(broker.status("POST", queue.job_path() + "/reschedule", **body), 400, body)
         self.assertEqual(queue.job(), before)

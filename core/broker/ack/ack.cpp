@@ -221,7 +221,10 @@ private:
         for (const AckItem::Hold level : {AckItem::Hold::queue, AckItem::Hold::partition}) {
             std::int32_t longest = 0;
             for (const AckItem* item : set.items) {
-                longest = std::max(longest, item->hold == level ? item->delay_ms().value_or(0) : 0);
+                if (item->hold == level && item->delay) {
+                    const auto held = std::min(*item->delay, kMaxHold);
+                    longest = std::max(longest, static_cast<std::int32_t>(held.count()));
+                }
             }
             if (const LeasedCursor& at = set.cursor; longest > 0) {
                 QUEEN_CHECK(

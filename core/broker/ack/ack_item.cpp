@@ -28,6 +28,14 @@ TxnHash AckItem::hash() const {
     return offset && transaction_id.empty() ? TxnHash{} : hash_transaction_id(transaction_id);
 }
 
+std::optional<std::int32_t> AckItem::sql_delay() const {
+    return delay.transform([](std::chrono::milliseconds time) {
+        const auto seconds = std::chrono::ceil<std::chrono::seconds>(time);
+        return static_cast<std::int32_t>(time.count() > INT32_MAX ? -seconds.count()
+                                                                  : time.count());
+    });
+}
+
 std::string AckItem::warning() const {
     return unknown_word.empty()
                ? ""

@@ -27,6 +27,10 @@ std::string_view name_of(AckStatus status);
 /// The counter of an accepted ack. There is none for `postponed` and `extend`.
 metrics::AckResult counter_of(AckStatus status);
 
+/// The longest delay of a nack, which is that of a push by default, and of a lease or a hold.
+inline constexpr std::chrono::milliseconds kMaxAckDelay = std::chrono::days(90),
+                                           kMaxHold = std::chrono::weeks(1);
+
 struct AckItem {
     std::string transaction_id;
     std::string partition_id; ///< as sent; the item is rejected unless it is a UUID
@@ -36,7 +40,7 @@ struct AckItem {
     std::string error;              ///< the consumer's reason, kept with a dead letter
     std::optional<Offset> offset{}; ///< names the message; transaction_id may then be empty
     /// From now: the new deadline with `extend`, and otherwise the redelivery after a nack.
-    std::optional<std::chrono::duration<std::int32_t, std::milli>> delay{};
+    std::optional<std::chrono::milliseconds> delay{};
     std::string result{}; ///< of a tracked job, as JSON; empty for none
     bool result_encrypted = false;
     bool redriven = false; ///< it is completed because it has moved to the redrive queue
@@ -54,9 +58,8 @@ struct AckItem {
     void encrypt_result(const Cipher* cipher);
     /// The hash of transaction_id; zeros if only the offset names the message.
     TxnHash hash() const;
-    std::optional<std::int32_t> delay_ms() const {
-        return delay ? std::optional(delay->count()) : std::nullopt;
-    }
+    /// The delay as queen._ack_delay() reads it.
+    std::optional<std::int32_t> sql_delay() const;
     /// The note that accompanies an accepted ack with an unknown status; otherwise empty.
     std::string warning() const;
 };

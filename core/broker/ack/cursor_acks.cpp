@@ -15,7 +15,7 @@ AckArgument ack_argument(std::size_t set, const LeasedCursor& cursor, const AckI
             item.offset,
             item.interrupted ? "interrupted" : name_of(item.status),
             item.error,
-            item.delay_ms(),
+            item.sql_delay(),
             item.result.empty() ? std::nullopt : std::optional<store::Bytea>(item.result),
             item.result_encrypted,
             item.redriven,

@@ -28,7 +28,7 @@ void LoggedAcks::add(const AckItem& item, bool given_up) {
                        .offset = item.offset ? item.offset->value() : DeliveryEvent::kUnknown,
                        .duration_ms = logged_ms(item.duration),
                        .wait_ms = logged_ms(item.wait),
-                       .delay_ms = item.delay_ms().value_or(DeliveryEvent::kUnknown)});
+                       .delay_ms = logged_ms(item.delay)});
 }
 
 void LoggedAcks::write(metrics::DeliveryLog& log, const AckEffect& effect) {

@@ -57,7 +57,7 @@ from queen.log_dlq_move_v5($1, $2, $3, $4))sql" QUEEN_REPLICATED,
         {.growth = Growth::data}};
 
 Result<void> check_replayable(std::string_view tenant, const DeadLetter& letter, const Replay& to) {
-    if (letter.timer_key) {
+    if (letter.offset < Offset{0} && letter.group == "__timer__") {
         return fail(Errc::conflict,
                     "a dead letter of " + letter.group + " is not replayed: schedule it again");
     }

@@ -1,5 +1,6 @@
 #include "broker/produce/delayed_push.hpp"
 
+#include "broker/push/originals.hpp"
 #include "broker/spool/spool.hpp"
 #include "broker/timers/delayed_message.hpp"
 #include "broker/timers/timers.hpp"

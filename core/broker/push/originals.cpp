@@ -51,6 +51,15 @@ std::vector<OriginalPlace> original_places(const PushSegment& sent, const PushOu
     return places;
 }
 
+void set_original(PushItemResult& result, Result<Original> original) {
+    if (original) {
+        result.message_id = original->message_id;
+        result.first_task = std::move(original->task);
+    } else {
+        result = {.error = std::move(original.error().message), .cause = original.error().code};
+    }
+}
+
 Task<std::vector<Result<Original>>> Originals::find(std::span<const Duplicate> duplicates) {
     Found found(duplicates.size());
     std::map<Uuid, std::vector<std::size_t>> by_partition;

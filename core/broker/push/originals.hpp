@@ -1,6 +1,6 @@
 // Finds out what has taken the id of a duplicate.
 #pragma once
-#include "broker/push/segment_packer.hpp"
+#include "broker/push/push_request.hpp"
 #include "broker/segments.hpp"
 
 #include <optional>
@@ -28,6 +28,9 @@ struct Original {
     Uuid message_id{};  ///< all zeros if it is not appended, or has been deleted
     std::string task{}; ///< empty if it is unknown, or the duplicate names no task
 };
+
+/// Completes the result of a duplicate. If its original could not be read, the item fails.
+void set_original(PushItemResult& result, Result<Original> original);
 
 /// @thread worker
 class Originals {

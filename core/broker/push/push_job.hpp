@@ -1,5 +1,5 @@
 #pragma once
-#include "broker/push/push_request.hpp"
+#include "broker/push/originals.hpp"
 
 #include <atomic>
 

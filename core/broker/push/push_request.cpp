@@ -2,15 +2,6 @@
 
 namespace queen::broker {
 
-void set_original(PushItemResult& result, Result<Original> original) {
-    if (original) {
-        result.message_id = original->message_id;
-        result.first_task = std::move(original->task);
-    } else {
-        result = {.error = std::move(original.error().message), .cause = original.error().code};
-    }
-}
-
 void finish_results(PushResults& results, std::vector<PushItem>& items, const PushLayout& layout) {
     for (std::size_t i = 0; i < results.size(); ++i) {
         if (const std::size_t leader = layout.slots[i].leader; leader != i) {

@@ -2,7 +2,7 @@
 #pragma once
 #include "base/task.hpp"
 #include "broker/engine.hpp"
-#include "broker/push/originals.hpp"
+#include "broker/push/segment_packer.hpp"
 
 #include <memory>
 #include <optional>
@@ -41,8 +41,6 @@ struct PushItemResult {
 };
 using PushResults = std::vector<PushItemResult>;
 
-/// Completes the result of a duplicate. If its original is not known, the item fails.
-void set_original(PushItemResult& result, Result<Original> original);
 /// Gives each item that repeats an id inside the request the result of the first one, and moves the
 /// transaction ids from the items to their results.
 void finish_results(PushResults& results, std::vector<PushItem>& items, const PushLayout& layout);

@@ -66,6 +66,8 @@ Task<Result<bool>> delete_queue(Engine& engine, std::string_view tenant, std::st
 
 /// The settings alone, which costs the same for any queue.
 Task<Report> read_queue_options(Engine& engine, std::string_view tenant, std::string_view queue);
+/// False for a missing queue.
+Task<Result<bool>> is_encrypted(Engine& engine, std::string_view tenant, std::string_view queue);
 Task<Report> queue_detail(Engine& engine, std::string_view tenant, std::string_view queue,
                           const PartitionPage& page);
 /// @param group nullopt for the queue as a whole

@@ -286,6 +286,12 @@ Response get_options(Call& call) {
     co_return report_reply(std::move(options));
 }
 
+Response get_encryption(Call& call) {
+    QUEEN_TRY(const bool encrypted,
+              broker::is_encrypted(call.engine(), call.tenant(), call.parameter("queue")));
+    co_return json_reply(encrypted ? R"({"encrypted":true})" : R"({"encrypted":false})");
+}
+
 Response get_sizes(Call& call) {
     QUEEN_TRY(const auto page, read_partition_page(call.query()));
     QUEEN_RETURN(call.report(
@@ -333,6 +339,7 @@ constexpr Route kResourceRoutes[] = {
      post_remove_waiting},
     {"GET", "/api/v1/resources/queues/:queue/counts", Level::read_only, get_job_counts},
     {"GET", "/api/v1/resources/queues/:queue/options", Level::follow, get_options},
+    {"GET", "/api/v1/resources/queues/:queue/encryption", Level::write_only, get_encryption},
     {"GET", "/api/v1/resources/queues/:queue/depth", Level::follow, get_depth, "depth failed"},
     {"GET", "/api/v1/resources/queues/:queue/conditions", Level::read_only, get_conditions},
     {"GET", "/api/v1/resources/queues/:queue/sizes", Level::read_only, get_sizes, "sizes failed"},

@@ -99,14 +99,14 @@ std::optional<Offset> read_ack_offset(BodyObject& ack) {
     return std::nullopt;
 }
 
-void read_ack_delay(BodyObject& ack, std::string_view name, broker::AckItem& item) {
-    constexpr std::int64_t kLongest = 604'800'000;
+void read_ack_delay(BodyObject& ack, std::string_view name, std::chrono::milliseconds longest,
+                    broker::AckItem& item) {
     const auto delay = ack[name].integer();
-    if (delay && *delay >= 0 && *delay <= kLongest) {
-        item.delay.emplace(static_cast<std::int32_t>(*delay));
+    if (delay && *delay >= 0 && *delay <= longest.count()) {
+        item.delay.emplace(*delay);
     } else if (ack[name].given()) {
         ack.reject(std::string(name) + " must be a whole number from 0 to " +
-                   std::to_string(kLongest));
+                   std::to_string(longest.count()));
     }
 }
 

@@ -23,8 +23,9 @@ std::string read_lease_id(std::string_view text);
 void read_ack_status(BodyObject& ack, broker::AckItem& item);
 Error bad_ack_status();
 std::optional<Offset> read_ack_offset(BodyObject& ack);
-/// Reads an optional number of milliseconds, up to a week, as the item's delay.
-void read_ack_delay(BodyObject& ack, std::string_view name, broker::AckItem& item);
+/// Reads an optional number of milliseconds as the item's delay.
+void read_ack_delay(BodyObject& ack, std::string_view name, std::chrono::milliseconds longest,
+                    broker::AckItem& item);
 
 /// Reads the `result` of a completed message. Call it after read_ack_status().
 void read_ack_result(BodyObject& ack, broker::AckItem& item);

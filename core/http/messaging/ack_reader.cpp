@@ -53,7 +53,7 @@ Result<void> add_item(BodyValue value, broker::AckRequest& request) {
     item.lease_id = read_lease_id(read_text(ack, "leaseId"));
     read_ack_status(ack, item);
     item.offset = read_ack_offset(ack);
-    read_ack_delay(ack, "delayMs", item);
+    read_ack_delay(ack, "delayMs", broker::kMaxAckDelay, item);
     item.error = read_reason(ack["error"]);
     read_ack_result(ack, item);
     read_ack_attempt(ack, item);
@@ -73,7 +73,7 @@ Result<void> add_lease_change(BodyValue value, std::string_view lease_id,
     item.offset = read_ack_offset(fields);
     item.lease_id = lease_id;
     item.status = broker::AckStatus::extend;
-    read_ack_delay(fields, "leaseMs", item);
+    read_ack_delay(fields, "leaseMs", broker::kMaxHold, item);
     if (!item.delay) {
         fields.reject("leaseMs is required");
     }

@@ -74,7 +74,7 @@ Result<void> add_ack(BodyObject& fields, TransactionBody& body) {
     group = fields.check(read_group(group));
     item.offset = read_ack_offset(fields);
     read_ack_status(fields, item);
-    read_ack_delay(fields, "delayMs", item);
+    read_ack_delay(fields, "delayMs", broker::kMaxAckDelay, item);
     item.error = read_reason(fields["error"]);
     read_ack_result(fields, item);
     read_ack_attempt(fields, item);

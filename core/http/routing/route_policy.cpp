@@ -93,6 +93,7 @@ constexpr RoutePolicy kPolicies[] = {
     {"GET", "/api/v1/resources/queues/:queue/depth", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/conditions", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/sizes", path_queue},
+    {"GET", "/api/v1/resources/queues/:queue/encryption", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/deliveries", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/limits", path_queue},
     {"GET", "/api/v1/resources/queues/:queue/top-keys", path_queue},

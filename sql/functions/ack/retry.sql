@@ -12,6 +12,12 @@ LANGUAGE sql VOLATILE AS $$
         * CASE WHEN p_queue.retry_backoff = 1 THEN 1 ELSE 1 - random() / 5 END
 $$;
 
+-- The delay that an ack asks for. A negative one is in seconds, because an integer holds only 24 days of milliseconds.
+CREATE OR REPLACE FUNCTION queen._ack_delay(p_delay_ms integer) RETURNS interval
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT p_delay_ms * CASE WHEN p_delay_ms < 0 THEN interval '-1 s' ELSE interval '1 ms' END
+$$;
+
 -- What a nack does to a message: retry, drop or dead_letter. p_failures are the retries that the message has used,
 -- and p_deliveries those that count towards maxDeliveries. p_own_limit is the ack's, and replaces both limits of
 -- the queue. Without it, the last delivery has no retry left, unless the next claim is to redrive the message.

@@ -66,8 +66,8 @@ BEGIN
         obstacle := v_state;
     ELSIF v_status.run_at IS NULL THEN
         obstacle := CASE WHEN v_at > v_now THEN 'already due' END;
-    ELSIF v_at > v_now + interval '168 hours' THEN  -- the longest delay of an ack
-        RAISE EXCEPTION 'a job that has been delivered can wait for at most 7 days' USING ERRCODE = 'QARG0';
+    ELSIF v_at > v_now + interval '2160 hours' THEN  -- the longest delay of an ack
+        RAISE EXCEPTION 'a job that has been delivered can wait for at most 90 days' USING ERRCODE = 'QARG0';
     ELSE
         PERFORM queen._hasten_jobs(v_queue, ARRAY[v_job]);
         PERFORM queen._hide_messages(c, queen._span(v_job."offset", v_job."offset"), v_at, queen._clock())

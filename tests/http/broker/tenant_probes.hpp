@@ -14,6 +14,7 @@ struct Probe {
     std::string own{};
     std::string ack_mode = "cumulative"; ///< of the queue, or `unordered`
     std::string after{};                 ///< the route whose probe the owner sends first
+    std::string sql{};                   ///< a statement that prepares the queue
 };
 
 inline const std::map<std::string, Probe>& probes() {
@@ -106,6 +107,9 @@ inline const std::map<std::string, Probe>& probes() {
         {"POST /api/v1/resources/tenant/freeze", {}},
         {"DELETE /api/v1/resources/tenant/freeze", {}},
         {"GET /api/v1/resources/queues/:queue/options", {}},
+        {"GET /api/v1/resources/queues/:queue/encryption",
+         {.own = R"("encrypted":true)",
+          .sql = "update queen.queues set encryption_enabled = true where name = '$queue'"}},
         {"GET /api/v1/resources/queues/:queue/conditions", {}},
         {"POST /api/v1/resources/queues/:queue/pause", {}},
         {"POST /api/v1/resources/queues/:queue/resume", {"", "", R"("paused")"}},

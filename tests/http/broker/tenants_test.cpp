@@ -240,6 +240,9 @@ protected:
     }
     Learnt learn_for(const Probe& probe, const std::string& queue) {
         Learnt learnt = learn(queue, probe.ack_mode);
+        if (!probe.sql.empty()) {
+            session.query(filled(probe.sql, learnt));
+        }
         for (const http::Route& route : http::all_routes()) {
             if (std::string(route.method) + " " + std::string(route.pattern) == probe.after) {
                 EXPECT_LT(ask(route, probes().at(probe.after), learnt, one).status, 300);

@@ -102,10 +102,11 @@ TEST_F(WorkQueueContract, BadLeaseChangesAndDelaysAreRejected) {
     push(queue(), "p", {"0"});
     const auto message = take(queue()).at(0);
     EXPECT_THAT(change_lease(message, "0").at("results.0.error"), HasSubstr("ackMode individual"));
-    for (const std::string bad : {"-1", "1.5", "604800001", "\"1\""}) {
+    for (const std::string bad : {"-1", "1.5", "7776000001", "\"1\""}) {
         EXPECT_EQ(change_lease(message, bad).status(), 400) << bad;
         EXPECT_EQ(ack(message, "retry", R"("delayMs":)" + bad).status(), 400) << bad;
     }
+    EXPECT_EQ(change_lease(message, "604800001").status(), 400);
     EXPECT_EQ(change_lease(message, "null").status(), 400);
     EXPECT_EQ(ack(message).at("0.success"), "true");
 }

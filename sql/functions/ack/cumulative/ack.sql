@@ -168,7 +168,7 @@ BEGIN
     p_settlement.refund := CASE WHEN p_settlement.charge IS NULL THEN queen._postpones(v_nack.status)
                                 ELSE v_nack.retry_limit IS NOT NULL AND p_queue.max_deliveries > 0 END IS TRUE;
     p_settlement.hold := nullif(p_now + coalesce(
-        v_nack.delay_ms * interval '1 ms',
+        queen._ack_delay(v_nack.delay_ms),
         CASE WHEN p_settlement.charge IS NOT NULL THEN queen._retry_delay(
             p_queue, CASE WHEN p_settlement.charge <= p_cursor.retry_offset AND NOT p_passed
                           THEN p_cursor.batch_retry_count ELSE 0 END) END), p_now);

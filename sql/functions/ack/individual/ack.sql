@@ -47,7 +47,7 @@ CREATE OR REPLACE FUNCTION queen._after_nack(
 LANGUAGE plpgsql AS $$
 DECLARE
     v_at timestamptz := p_now + coalesce(
-        p_ack.delay_ms * interval '1 ms',
+        queen._ack_delay(p_ack.delay_ms),
         CASE WHEN p_ack.status = 'failed' THEN queen._retry_delay(p_queue, queen._failures(p_run, p_job)) END, '0');
 BEGIN
     IF p_ack.status = 'extend' THEN
