@@ -11,6 +11,11 @@ HOUR = 3_600_000
 
 
 class Checked(StreamScenario):
+    def wait_until_checked(self, proxy: Any, partitions: int) -> None:
+        """A check leaves out new leases, so the first ones may have only the tracked job's."""
+        eventually(lambda: any(len(each.get("partitions", ())) == partitions
+                               for each in proxy.bodies("lease")))
+
     def wait_for_check(self, proxy: Any) -> None:
         """The second request shows that the worker has the response to the first."""
         before = len(proxy.bodies("lease"))
@@ -46,6 +51,7 @@ class Cumulative(Checked):
         worker = self.worker(via=proxy, consumers=[{"queue": self.queue, "group": "g"},
                                                    self.hold_tracked_job()])
         self.events.wait("start", len(names), queue=self.queue)
+        self.wait_until_checked(proxy, len(names))
         return proxy, worker
 
     def finish_held(self, proxy: Any, worker: Any) -> None:
@@ -133,7 +139,7 @@ class Unordered(Checked):
         self.broker.push(self.queue, steps([0, 1]))
         batched = {"queue": self.queue, "group": "g", "batch": {"size": 4, "waitMs": HOUR}}
         self.worker(via=proxy, consumers=[batched, self.hold_tracked_job()])
-        eventually(lambda: self.counts()["running"] == 2, costly=True)
+        self.wait_until_checked(proxy, 1)
         self.act("purge")
         self.wait_for_check(proxy)
         self.broker.push(self.queue, steps([2, 3]))
