@@ -76,6 +76,15 @@ class Stopping(FlowScenario):
             hook = flow.wait("compensated")[0]
             self.assertEqual((hook["steps"], sorted(hook["uncertain"])), (["a"], ["card", "pay"]))
 
+    def test_a_step_that_sees_its_cancellation_is_still_saved(self) -> None:
+        self.own_saga()
+        flow = self.submit(step("rows", "quit"), step("ship"))
+        self.app.work(graceMs=HOUR)
+        flow.wait("ran")
+        flow.call("cancel")
+        [hook] = flow.wait("compensated")
+        self.assertEqual((hook["steps"], hook["uncertain"]), (["rows"], []))
+
     def test_a_cancellation_interrupts_a_workflow_at_once_outside_its_steps(self) -> None:
         flow = self.submit(step("a"), hold("never"))
         flow.wait("held")

@@ -149,7 +149,8 @@ class Interpreter {
     const { signal } = this.job;
     await this.cancel();
     this.report('withdrawn');
-    while (!this.job.stopping && !signal.aborted) await sleep(10);
+    // The library's own field does not tell the step of a deploy or an outage, which may come first.
+    while (!('stopReason' in this.job ? this.job.stopReason : this.job.stopping) && !signal.aborted) await sleep(10);
     this.report('stopping');
     await sleep(10, undefined, { signal });
   }

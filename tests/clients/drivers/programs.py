@@ -190,7 +190,9 @@ class Interpreter:
     async def withdraw(self) -> None:
         await self.cancel()
         self.report("withdrawn")
-        while not (getattr(self.job, "stopping", None) or self.job.interruption):
+        # The field does not tell the step of a deploy or an outage, which may come first.
+        while not (vars(self.job).get("_stopping") or vars(self.job).get("stopping")
+                   or self.job.interruption):
             await self.pause(0.01)
         self.report("stopping")
         await self.pause(0.01)

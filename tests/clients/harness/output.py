@@ -11,7 +11,7 @@ PRELUDES = {"python": """
     from dataclasses import asdict
     from queen_broker import JobLogHandler
     log, stored = logging.getLogger("shop"), JobLogHandler()
-    logging.root.addHandler(stored)
+    log.addHandler(stored)
     log.setLevel("INFO")
     async def follow(job):
         try:

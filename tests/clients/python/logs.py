@@ -19,7 +19,6 @@ CONFIGURE = """
         private = {"()": lambda: lambda record: "sesame" not in record.getMessage()}
         console = {"class": "logging.StreamHandler", "filters": ["private"], "level": level}
         job = {"class": "queen_broker.JobLogHandler", "filters": ["private"]}
-        logging.root.removeHandler(stored)
         logging.config.dictConfig({
             "version": 1, "filters": {"private": private},
             "handlers": {"console": console, "job": job},
@@ -122,11 +121,16 @@ class Logs(OutputScenario):
                        "logging.root.addHandler(stored); app.on_start(reset)"):
             worker = self.work(python=dedent("""
                 import logging.config
-                logging.root.removeHandler(stored)
+                log.removeHandler(stored)
                 def reset(): logging.config.dictConfig({"version": 1, "root": {"handlers": []}})
             """) + set_up + dedent(TASK))
             self.assertEqual(worker.wait(60), 1)
         self.assertEqual(self.log().count("error: store_logs needs a JobLogHandler"), 3)
+
+    def test_the_command_still_prints_if_the_root_logger_only_stores(self):
+        self.assertEqual(self.run_job("logging.root.addHandler(stored)", logger="other"),
+                         ["signed in", "password=sesame"])
+        self.assert_printed(1, 1)
 
     def test_logging_stays_as_it_is(self):
         self.work(python="""

@@ -6,7 +6,6 @@
 import type { Context, ContextManager, Span, SpanKind, TextMapPropagator, TracerProvider } from '@opentelemetry/api';
 import { describe, isPostpone, isSuspension, report, typeOf } from '../base/errors.js';
 import type { Warn } from '../base/logger.js';
-import { changedName } from '../base/private-names.js';
 import { within } from '../base/time.js';
 import type { Job } from './job.js';
 import type { EnqueueMiddleware, RunMiddleware } from './middleware.js';
@@ -43,7 +42,7 @@ function registered(warn?: Warn): Registered | undefined {
     hasMethods(context, 'active', 'with') &&
     hasMethods(propagation, 'inject', 'extract');
   if (isUsable) return api;
-  warn?.(changedName("OpenTelemetry's global object", 'jobs are not traced'));
+  warn?.("OpenTelemetry's global object has changed, so jobs are not traced; a newer queen-broker may support it");
   return undefined;
 }
 
