@@ -39,7 +39,7 @@ class Handlers(Scenario):
         self.create_queue(retryLimit=0)
         self.broker.enqueue(self.queue, [
             {"n": 0, "gate": "shut"}, {"n": 1, "gate": "late", "deaf": True}, {"n": 2}])
-        worker = self.worker(1, timeoutMs=200, **{"async": False})  # which cancels no handler
+        worker = self.worker(1, timeoutMs=200)
         self.events.wait("interrupted", n=0, reason="timeout")
         self.events.wait("start", n=1)
         self.events.wait_for_log("keeps its slot", 2)
@@ -48,7 +48,8 @@ class Handlers(Scenario):
         self.wait_until_finished()
         errors = {each["data"]["args"]["n"]: each["errorMessage"]
                   for each in self.broker.dead_letters(self.queue)}
-        self.assertEqual(errors, {0: "the job timed out after 0.2 s"})
+        told = [0, 1] if self.settings.get("async") else [0]  # 1 swallows its cancellation
+        self.assertEqual(errors, dict.fromkeys(told, "the job timed out after 0.2 s"))
         worker.stop()
 
     def test_a_job_times_out_although_an_earlier_job_did_not(self):

@@ -179,7 +179,8 @@ class Interpreter {
       this.report('saw', { name });
       return value;
     } catch (error) {
-      if (!this.job.signal.aborted && !isSuspension(error)) this.report('saw', { name, error: label(error) });
+      // A read of `signal` here would count for every step of the handler.
+      if (!this.job.interruption && !isSuspension(error)) this.report('saw', { name, error: label(error) });
       throw error;
     }
   }

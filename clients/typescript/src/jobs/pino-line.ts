@@ -1,5 +1,6 @@
 // Converts a line of the logger pino into a line of a job's stored log. It reads only the finished line, so it stores
 // nothing that pino has redacted.
+import { format } from 'node:util';
 import type { LogLine } from '../protocol/output.js';
 
 interface Fields {
@@ -20,7 +21,7 @@ export function fromPino(text: string): [LogLine['level'], string] {
     return value;
   };
   const { level, msg, message = text.trim(), err = error } = JSON.parse(text, findError) as Fields;
-  return [toLevel(level), [msg ?? message, err?.stack].filter((each) => each != null).join('\n')];
+  return [toLevel(level), format('%s', msg ?? message) + (err?.stack ? `\n${String(err.stack)}` : '')];
 }
 
 /** In pino, 30 is info, 40 is warn and 50 is error. A formatter may write the level's name instead. */
