@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
 import { App, PermanentError } from 'queen-broker';
 
-export const app = new App({ name: 'workflows', guessRaces: false });
+export const app = new App({ name: 'workflows' });
 
 /** Applies each idempotency key once, as a payment provider does. */
 function ledger(name) {

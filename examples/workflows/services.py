@@ -4,7 +4,7 @@ from contextlib import suppress
 
 from queen_broker import App, PermanentError
 
-app = App(name="workflows", guess_races=False)
+app = App(name="workflows")
 
 
 class Ledger:

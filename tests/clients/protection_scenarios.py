@@ -105,12 +105,17 @@ class Warnings(Scenario):
         self.create_queue()
         eventually(lambda: self.lines("no longer encrypted"))
 
-    @slow
     def test_a_producer_that_declares_encryption_may_only_push(self) -> None:
         secure = self.second_broker(f"auth: {{enabled: true, algorithm: HS256, secret: {SECRET}}}")
-        self.driver(via=secure, env={"QUEEN_TOKEN": token(role="write-only")},
-                    queues={self.queue: ENCRYPTED}).send(calls([0]))
-        self.assertEqual(len(self.lines("may be readable")), 1)
+        producer = self.driver(via=secure, env={"QUEEN_TOKEN": token(role="write-only")},
+                               queues={self.queue: ENCRYPTED})
+        [rejected] = producer.send(calls([0]))
+        self.assertIn("would be readable", rejected["text"])
+        self.worker(queues={self.queue: ENCRYPTED})
+        eventually(lambda: self.broker.sql(
+            f"select encryption_enabled from queen.queues where name = '{self.queue}'") == "t")
+        producer.send(calls([1]))
+        self.assert_each_ran_once([1])
 
     def test_a_schedule_is_older_than_the_encryption(self) -> None:
         proxy = self.proxy()

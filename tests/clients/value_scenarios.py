@@ -35,13 +35,14 @@ class CapturedUntrackedTasks(UntrackedTasks):
 
 
 class Postponing(Scenario):
-    def test_a_month_is_no_failure(self) -> None:
+    def test_a_job_can_wait_for_a_month(self) -> None:
         worker = self.worker(track=True)
         args = {"n": 0, "postponeUntil": "never", "delayMs": 30 * DAY}
         worker.send([{"args": args, "jobId": "a"}])
         self.events.wait("start")
         job = eventually(lambda: (job := self.broker.job(self.queue, "a"))["runAt"] and job)
         self.assertEqual((job["attempts"], job["lastError"]), (0, None))
+        self.assertEqual(self.broker.sql(f"select '{job['runAt']}' > now() + interval '29 days'"), "t")
 
 
 CHILDREN = {"python": """

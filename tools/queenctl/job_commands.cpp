@@ -256,7 +256,7 @@ Result<Exit> job_log(Session& session) {
     if (after == "0") {
         session.terminal.err << "the job has no stored log; its worker needs store_logs, storeLogs "
                                 "or --store-logs. The libraries store only what a handler logs "
-                                "through logging, console or pino.\n";
+                                "through a JobLogHandler, console, or pino with storePinoLine.\n";
     }
     return Exit::ok;
 }

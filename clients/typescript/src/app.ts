@@ -59,7 +59,7 @@ export interface AppOptions<Track extends boolean = false> extends TransportOpti
   scheduleRetentionMs?: Duration;
   /** The default writes warnings and errors to standard error. */
   logger?: Logger;
-  /** If false, only `job.race` withdraws a losing `receive`, and `Promise` stays untouched. New programs should set it. */
+  /** If false, only `job.race` withdraws a losing `receive`, and `Promise` stays untouched. */
   guessRaces?: boolean;
   /** Stores what the handlers of tracked jobs log through `console` or `storePinoLine`, with each job. */
   storeLogs?: boolean;

@@ -110,7 +110,7 @@ class App(_Parts):
         BufferFullError.
     track: Tracks every task that does not say `track=False`.
     task_defaults: Options for every task and workflow that does not give its own.
-    guess_races: If False, only `Job.race` withdraws a losing `receive`. New programs should set it.
+    guess_races: If False, only `Job.race` withdraws a losing `receive`.
     store_logs: Stores what tracked jobs log to a `JobLogHandler`. A worker needs such a handler.
     """
 

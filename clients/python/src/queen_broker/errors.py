@@ -7,6 +7,7 @@ from typing import Any
 from .base.durations import MAX_DELAY, Duration, retry_after, seconds
 
 _THROTTLED_DELAY = 10  # seconds; a guess. The TypeScript library has the same value.
+_WEEK = 7 * 24 * 3600  # the broker's longest hold
 # Its groups turn "https://user:secret@host/path?token=1" into "https://host/path". urllib3 writes
 # only "url: /path?token=1".
 _URL = re.compile(r"(://|url: (?=/))(?:[^\s/?]*@)?([^\s?'\"]*)(?:\?[^\s'\"]*)?")
@@ -137,7 +138,7 @@ class UnknownTask(LookupError):
 class Postpone(Exception):
     """Raise this in a handler to run the job again after `delay` seconds.
 
-    It counts as neither a failure nor a delivery. A delay of over a week ends after a week.
+    It counts as neither a failure nor a delivery. A delay ends after 90 days at the latest.
     """
 
     def __init__(self, delay: Duration) -> None:
@@ -148,11 +149,11 @@ class Postpone(Exception):
 class Throttled(Postpone):
     """Like Postpone, and no other job of this key starts meanwhile; with `queue`, of any key.
 
-    The default delay is 10 seconds.
+    The default delay is 10 seconds, and the longest a week.
     """
 
     def __init__(self, delay: Duration | None = None, *, queue: bool = False) -> None:
-        super().__init__(_THROTTLED_DELAY if delay is None else delay)
+        super().__init__(_THROTTLED_DELAY if delay is None else min(seconds("delay", delay), _WEEK))
         self.queue = queue
 
     @classmethod

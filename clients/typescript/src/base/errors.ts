@@ -136,7 +136,8 @@ export class ChildFailedError extends JobFailedError {
 }
 
 /** The broker's limit for the delay of an ack. */
-export const MAX_DELAY_MS = 7 * 24 * 3600 * 1000;
+export const MAX_DELAY_MS = 90 * 24 * 3600 * 1000;
+const MAX_HOLD_MS = 7 * 24 * 3600 * 1000;
 /** A guess. The Python library has the same value. */
 const DEFAULT_DELAY_MS = 10_000;
 
@@ -152,8 +153,8 @@ function toDelay(delay: Duration | '' | null): number {
 }
 
 /**
- * Throw this in a handler to run the job again later. It counts as neither a failure nor a delivery. A delay of over a
- * week ends after a week.
+ * Throw this in a handler to run the job again later. It counts as neither a failure nor a delivery. A delay ends after
+ * 90 days at the latest.
  */
 export class Postpone extends Error {
   override name = 'Postpone';
@@ -174,9 +175,9 @@ export class Throttled extends Postpone {
   override name = 'Throttled';
   readonly hold: Hold;
 
-  /** The default delay is 10 s. */
+  /** The default delay is 10 s, and the longest a week. */
   constructor(delayMs?: Duration | null, { queue = false }: { queue?: boolean } = {}) {
-    super(delayMs ?? DEFAULT_DELAY_MS);
+    super(Math.min(toDelay(delayMs ?? null), MAX_HOLD_MS));
     this.hold = queue ? 'queue' : 'partition';
   }
 

@@ -4,13 +4,7 @@ import { warnOnce, type Logger, type Warn } from '../base/logger.js';
 import { now } from '../base/time.js';
 import type { Registry } from '../jobs/registry.js';
 import type { RequestOptions } from '../protocol/http/transport.js';
-import {
-  IMPLICIT_QUEUE,
-  isCumulative,
-  type BrokerQueueOptions,
-  type Queues,
-  type QueueSettings,
-} from '../protocol/queues.js';
+import { isCumulative, type BrokerQueueOptions, type Queues } from '../protocol/queues.js';
 
 /** How long a check that may be left out does not ask a broker that was down. A guess. */
 const OUTAGE_PAUSE_MS = 30_000;
@@ -41,7 +35,7 @@ export class QueueChecks {
   async create(queue: string, request: RequestOptions, encrypted = false): Promise<void> {
     const declaration = this.isCreated(queue) ? undefined : this.#registry.declarationOf(queue);
     if (!declaration) return;
-    const wantsEncryption = declaration.options?.encryptionEnabled;
+    let isEncrypted;
     try {
       // Only a worker changes an existing queue, so that a producer with older code does not undo a deploy.
       const defaults: BrokerQueueOptions = {
@@ -60,14 +54,14 @@ export class QueueChecks {
       }
       // A job may be cancelled before the first worker has started.
       if (this.#registry.hasHooks(queue)) await this.#queues.subscribe(queue, request);
-      if (!settings.encryptionEnabled) await this.#checkPlaintext(queue, wantsEncryption, request);
+      isEncrypted = settings.encryptionEnabled;
     } catch (error) {
       // A write-only token may push, but may not read or create a queue.
       if (!hasStatus(error, 403)) throw error;
-      const cause = describe(error);
-      if (!wantsEncryption) this.#log.info(`cannot check that queue ${queue} exists: ${cause}`);
-      else this.#warn(`cannot check that queue ${queue} is encrypted, so its payloads may be readable: ${cause}`);
+      this.#log.info(`cannot check that queue ${queue} exists: ${describe(error)}`);
+      isEncrypted = await this.#queues.isEncrypted(queue, request);
     }
+    if (!isEncrypted) await this.#checkPlaintext(queue, declaration.options?.encryptionEnabled, request);
     this.#created.add(queue);
   }
 
@@ -82,7 +76,8 @@ export class QueueChecks {
   async jobIdError(queue: string): Promise<QueenError | undefined> {
     if (!this.#cumulative.has(queue)) return undefined;
     await this.#attempt(`check that queue ${queue} tracks jobs`, async () => {
-      if (!isCumulative(await this.#read(queue, { deadline: now() }))) this.#cumulative.delete(queue);
+      const settings = await this.#queues.read(queue, { deadline: now() });
+      if (settings && !isCumulative(settings)) this.#cumulative.delete(queue);
     });
     if (!this.#cumulative.has(queue)) return undefined;
     return new QueenError(
@@ -98,14 +93,8 @@ export class QueueChecks {
   async checkTarget(source: string, target: string, relation: string, request: RequestOptions): Promise<void> {
     const pair = JSON.stringify([source, target]);
     if (source === target || this.#targets.has(pair)) return;
-    try {
-      const isDeclared = this.#registry.declarationOf(target)?.options?.encryptionEnabled !== undefined;
-      if (!isDeclared && !(await this.#read(target, request)).encryptionEnabled)
-        throw readable(source, relation, target);
-    } catch (error) {
-      if (!hasStatus(error, 403)) throw error;
-      this.#warn(`cannot check that queue ${target} is encrypted: ${describe(error)}`);
-    }
+    const isDeclared = this.#registry.declarationOf(target)?.options?.encryptionEnabled !== undefined;
+    if (!isDeclared && !(await this.#queues.isEncrypted(target, request))) throw readable(source, relation, target);
     this.#targets.add(pair);
   }
 
@@ -119,8 +108,7 @@ export class QueueChecks {
       );
     }
     for (const { task, from } of this.#registry.moves.filter(({ to }) => to === queue)) {
-      if ((await this.#read(from, request)).encryptionEnabled)
-        throw readable(from, `its task ${task} has moved to`, queue);
+      if (await this.#queues.isEncrypted(from, request)) throw readable(from, `its task ${task} has moved to`, queue);
     }
   }
 
@@ -133,10 +121,6 @@ export class QueueChecks {
       this.#nextAttempts.set(action, now() + OUTAGE_PAUSE_MS);
       this.#log.warn(`cannot ${action}: ${describe(error)}`);
     }
-  }
-
-  async #read(queue: string, request: RequestOptions): Promise<QueueSettings> {
-    return (await this.#queues.read(queue, request)) ?? IMPLICIT_QUEUE;
   }
 }
 

@@ -318,6 +318,12 @@ export class Queues {
     }
   }
 
+  /** Any token that may push can ask this. */
+  async isEncrypted(queue: string, options: RequestOptions): Promise<boolean> {
+    const request = { ...options, expect: objectWith('encrypted') };
+    return (await this.#transport.request<{ encrypted: boolean }>(`${queuePath(queue)}/encryption`, request)).encrypted;
+  }
+
   /** For those in the response to a declaration, such as the end of an operator's value. */
   logWarnings(queue: string, warnings: readonly string[] = []): void {
     for (const warning of warnings) this.#log.warn(`queue ${queue}: ${warning}`);

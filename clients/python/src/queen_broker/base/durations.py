@@ -17,7 +17,7 @@ Time = datetime | str
 Backoff = tuple[Duration, Duration]
 """The first and the longest delay before a retry."""
 
-MAX_DELAY = 7 * 24 * 3600
+MAX_DELAY = 90 * 24 * 3600
 """The longest delay that the broker accepts in an ack."""
 MAX_WAIT = 90 * 24 * 3600
 """The longest delay of a job, and the default timeout of a wait."""

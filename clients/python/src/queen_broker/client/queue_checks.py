@@ -5,7 +5,7 @@ from time import monotonic
 
 from ..errors import BrokerError, QueenError, UnavailableError
 from ..jobs.registry import Registry
-from ..protocol.queues import Declaration, QueueSettings, load_settings, subscribe
+from ..protocol.queues import Declaration, QueueSettings, load_settings, queue_path, subscribe
 from ..protocol.transport import Transport
 
 log = logging.getLogger("queen_broker.client.sender")  # programs may filter by this name
@@ -45,16 +45,15 @@ class QueueChecks:
                     "start a worker whose code declares the key, or the queue option keyed")
             if self._registry.notices(queue):  # a job can be cancelled before any worker starts
                 await subscribe(self._transport(), queue, deadline)
-            await self.check_encryption(queue, settings, deadline)
+            is_encrypted = settings.encrypted
         except BrokerError as error:
             # A write-only token may push, but may not read or create a queue.
             if error.status != 403:
                 raise
-            if declared.merged.get("encryptionEnabled"):
-                log.warning("cannot check that queue %s is encrypted, so its payloads may be "
-                            "readable: %s", queue, error)
-            else:
-                log.info("cannot check that queue %s exists: %s", queue, error)
+            log.info("cannot check that queue %s exists: %s", queue, error)
+            is_encrypted = await self._is_encrypted(queue, deadline)
+        if not is_encrypted:
+            await self.check_plaintext(queue, deadline)
         self._created.add(queue)
 
     async def try_to_create(self, queue: str) -> None:
@@ -67,7 +66,8 @@ class QueueChecks:
         A cumulative queue is read each time, because a worker or an operator may have changed it.
         """
         async def read() -> None:
-            self._cumulative[queue] = await self._read(queue, monotonic())
+            self._cumulative[queue] = await load_settings(self._transport(), Declaration(queue),
+                                                          deadline=monotonic())
 
         if queue in self._cumulative and self._cumulative[queue].cumulative:
             await self.attempt(f"check that queue {queue} tracks jobs", read)
@@ -87,25 +87,20 @@ class QueueChecks:
 
     async def check_target(self, source: str, target: str, relation: str, deadline: float) -> None:
         """Raises if `target` lacks the encryption of `source`, which for example "emits to" it."""
-        try:
-            if not (await self._read(target, deadline)).encrypted:
-                raise _readable(source, relation, target)
-        except BrokerError as error:
-            if error.status != 403:
-                raise
-            log.warning("cannot check that queue %s is encrypted: %s", target, error)
+        if not await self._is_encrypted(target, deadline):
+            raise _readable(source, relation, target)
         self._targets.add((source, target))
 
-    async def check_encryption(self, queue: str, settings: QueueSettings, deadline: float) -> None:
-        """Raises if a queue lacks the encryption that it declares, or that one of its tasks had."""
+    async def check_plaintext(self, queue: str, deadline: float) -> None:
+        """Raises if a queue without encryption declares it, or if one of its tasks had it."""
         is_wanted = self._registry.queues[queue].merged.get("encryptionEnabled")
-        if settings.encrypted or is_wanted is False:
+        if is_wanted is False:
             return
         if is_wanted:
             raise QueenError(f"queue {queue} is declared as encrypted but is not, so its payloads "
                              "would be readable; start a worker to apply the option")
         for task, former, target in self._registry.moves:
-            if target == queue and (await self._read(former, deadline)).encrypted:
+            if target == queue and await self._is_encrypted(former, deadline):
                 raise _readable(former, f"its task {task} has moved to", queue)
 
     async def attempt(self, action: str, request: Callable[[], Awaitable[None]]) -> None:
@@ -119,8 +114,10 @@ class QueueChecks:
             self._next_attempts[action] = monotonic() + _OUTAGE_PAUSE
             log.warning("cannot %s: %s", action, error)
 
-    async def _read(self, queue: str, deadline: float) -> QueueSettings:
-        return await load_settings(self._transport(), Declaration(queue), deadline=deadline)
+    async def _is_encrypted(self, queue: str, deadline: float) -> bool:
+        response = await self._transport().request(f"{queue_path(queue)}/encryption",
+                                                   expect="encrypted", deadline=deadline)
+        return bool(response["encrypted"])
 
 
 def _readable(source: str, relation: str, target: str) -> QueenError:

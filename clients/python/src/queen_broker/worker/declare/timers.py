@@ -141,8 +141,9 @@ class Timers:
         """Sets a timer, and returns its message id. An unchanged timer keeps its next due time."""
         # Create a missing queue as it is declared, because the timer would create an ordered one.
         settings = await load_settings(self._transport, self._registry.queue(schedule.queue))
-        checks = QueueChecks(self._registry, lambda: self._transport)
-        await checks.check_encryption(schedule.queue, settings, math.inf)
+        if not settings.encrypted:
+            checks = QueueChecks(self._registry, lambda: self._transport)
+            await checks.check_plaintext(schedule.queue, math.inf)
         timer = _to_timer(schedule)
         try:
             response = await self._transport.request("timers", to_json([timer]), expect="results")
