@@ -3,6 +3,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+from harness.broker import KEY
 from harness.programs import HOUR, children
 from harness.scenario import Driver, Scenario, calls
 from support.runner import slow
@@ -106,7 +107,8 @@ class Warnings(Scenario):
         eventually(lambda: self.lines("no longer encrypted"))
 
     def test_a_producer_that_declares_encryption_may_only_push(self) -> None:
-        secure = self.second_broker(f"auth: {{enabled: true, algorithm: HS256, secret: {SECRET}}}")
+        secure = self.second_broker(
+            f"{KEY}auth: {{enabled: true, algorithm: HS256, secret: {SECRET}}}")
         producer = self.driver(via=secure, env={"QUEEN_TOKEN": token(role="write-only")},
                                queues={self.queue: ENCRYPTED})
         [rejected] = producer.send(calls([0]))

@@ -51,6 +51,8 @@ class StreamScenario(Scenario):
             f"update queen.log_runs set visible_at = now() where state = 'leased' and {own}; "
             "update queen.log_consumers set lease_expires_at = now() "
             f"where lease_expires_at > now() and {own}")
+        for action in "pause", "resume":  # the hot list would wait for the old deadlines
+            self.broker.call(f"resources/queues/{quote(self.queue, safe='')}/{action}", method="POST")
 
     def dead(self):
         return {each["data"]["n"]: each for each in self.broker.dead_letters(self.queue)}
