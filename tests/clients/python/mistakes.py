@@ -2,17 +2,19 @@
 import asyncio
 import io
 import re
-from contextlib import redirect_stderr
-from dataclasses import dataclass
+from contextlib import nullcontext, redirect_stderr
+from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta, timezone
 from email.utils import format_datetime
 from functools import wraps
+from time import monotonic
 from typing import Any
 from unittest import mock
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
-from queen_broker import App, BrokerError, Debounce, Limit, Throttled, current_job
+from queen_broker import App, BrokerError, Debounce, Limit, QueenError, Throttled, current_job
+from queen_broker.errors import describe
 from queen_broker.testing import capture
 
 from .case import WorkerCase
@@ -39,6 +41,20 @@ class Report:
 @dataclass
 class Draft:
     totals: dict
+
+
+@dataclass
+class Signed(Report):
+    author: str = ""
+
+
+@dataclass
+class Counted:
+    rows: list
+    count: int = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.count = len(self.rows)
 
 
 class Member(Customer):
@@ -82,6 +98,7 @@ class Mistakes(Case):
 
     def test_an_argument_that_would_arrive_changed(self) -> None:
         key = "a key of type int would arrive as str"
+        (stale := Counted([])).rows.append(1)
         for annotation, value, text in [
             (dict, {1: 2}, key), (dict[str, date], {1: date.max}, key), (Any, [{"a": {1: 2}}], key),
             (Report | None, Report({1: 2}), key), (tuple[int, dict], (1, {1: 2}), key),
@@ -90,9 +107,41 @@ class Mistakes(Case):
             (list, [Colour.RED], "Colour would"), (Any, Report({}), "Report would arrive as dict"),
             (Report | Draft, Draft({}), "Draft would arrive as Report"),
             (Customer, Member(id=uuid4()), "Member would arrive as Customer"),
+            (bytes, "abcd", "str would arrive as bytes"), (bytes | None, "abcd", "as bytes"),
+            (dict[bytes, int], {"abcd": 1}, "as bytes"), (Counted, stale, "count of Counted would"),
         ]:
             with self.subTest(annotation), self.assertRaisesRegex(TypeError, re.escape(text)):
                 declare(self.app, annotation).enqueue(value)
+
+    def test_an_argument_that_the_worker_would_reject(self) -> None:
+        for annotation, value in [
+            (date, datetime.now()), (Report, Signed({})), (UUID | None, "text"), (Report, {}),
+            *((list[each], [None]) for each in (UUID, Report, Customer)),
+            (list[Colour], ["blue"]), (Span, [1]),
+            (tuple[int, int], (1, 2, 3)), (set[str], "abc"), (dict[int, str], {"a": "b"}),
+        ]:
+            with self.subTest(annotation), self.assertRaisesRegex(TypeError, "is not (a )?valid"):
+                declare(self.app, annotation).enqueue(value)
+
+        @self.app.task
+        def ship(order: UUID) -> None: ...
+
+        self.assertRaisesRegex(TypeError, "NoneType is not a valid UUID", ship.enqueue, None)
+
+    def test_a_header_that_would_arrive_changed(self) -> None:
+        for headers in {"a": date.max}, {"a": {1}}, {1: 2}:
+            task = declare(self.app).options(headers=headers)
+            for call in (task.enqueue, lambda: task.schedules.set("a", every=60),
+                         lambda: self.app.push("q", 1, headers=headers),
+                         self.app.task(name=uuid4().hex)(
+                             lambda: current_job().emit("q", 1, headers=headers))):
+                self.assertRaisesRegex(TypeError, "in the headers", call)
+
+    def test_a_delay_of_true_an_empty_id_and_one_mapping_for_many_jobs(self) -> None:
+        task = declare(self.app)
+        self.assertRaisesRegex(TypeError, "delay must be a duration", task.options, delay=True)
+        self.assertRaisesRegex(BrokerError, "must not be empty", task.options(id="").enqueue)
+        self.assertRaisesRegex(TypeError, "takes a list", task.enqueue_many, {"value": 1})
 
     def test_an_argument_that_is_nested_too_deeply(self) -> None:
         circular: list[object] = []
@@ -147,6 +196,24 @@ class Forms(Case):
 
         declare(self.app, Opaque, remote=True).enqueue([1])
         self.assertEqual(self.jobs.enqueued[0].args, {"value": [1]})
+
+    def test_an_argument_that_the_worker_can_restore_is_accepted(self) -> None:
+        for annotation, value in [(Counted, Counted([1])), (UUID, str(uuid4())), (Report, None),
+                                  (Report, {"totals": {}})]:
+            declare(self.app, annotation).enqueue(value)
+        self.assertEqual(len(self.jobs.enqueued), 4)
+
+    def test_an_error_loses_the_secrets_of_each_form_of_url(self) -> None:
+        for text, stored in {
+            "('http://h/x?q=o'b&key=SECRET'), then": "('http://h/x'), then",
+            'http://h/x?f={"a":1}&k=SECRET failed': "http://h/x failed",
+            "http://h/o'b?a=b c&k=SECRET failed": "http://h/o'b failed",
+            "postgres://u:a/SECRET@h/db": "postgres://h/db",
+            r'{"url":"https:\/\/u:SECRET@h\/x?k=SECRET"}': r'{"url":"https:\/\/h\/x"}',
+            "http://h/x#token=SECRET": "http://h/x",
+            "http://h:80/@ada/x?to=a@b&k=SECRET": "http://h:80/@ada/x",
+        }.items():
+            self.assertEqual(describe(OSError(text)), stored)
 
     def test_a_tuple_may_arrive_as_a_list(self) -> None:
         declare(self.app).enqueue({"point": (1, 2)})
@@ -229,6 +296,34 @@ class Forms(Case):
 
 
 class WithBroker(WorkerCase):
+    def test_a_running_producer_notices_that_encryption_has_ended(self) -> None:
+        app = self.app()
+        app.queue(self.queue, encryption_enabled=True)
+        app.push(self.queue, 0)
+        with mock.patch("queen_broker.client.queue_checks.monotonic") as clock:
+            clock.return_value = monotonic() + 31
+            app.push(self.queue, 1)
+            self.broker.call("configure", {"queue": self.queue, "mode": "merge",
+                                           "options": {"encryptionEnabled": False}})
+            clock.return_value += 31
+            for _ in range(2):
+                self.assertRaisesRegex(QueenError, "would be readable", app.push, self.queue, 2)
+        self.assertEqual(self.broker.depth(self.queue), (2, 0))
+
+    def test_a_delayed_id_is_a_duplicate_in_the_test_mode_only_as_in_the_broker(self) -> None:
+        app = self.app()
+        charge, ship = (app.task(queue=self.queue, name=name)(lambda: None) for name in "ab")
+        for mode in nullcontext(), capture(app):
+            with mode:
+                for first, second in (0, 60), (60, 0):
+                    charge.options(id=first, delay=first).enqueue()
+                    other = ship.options(id=first, delay=second)
+                    self.assertEqual([other.enqueue().duplicate for _ in "12"], [False, True])
+        with capture(app) as jobs:
+            charge.options(id="due", delay=60).enqueue()
+            jobs.run()
+            self.assertTrue(charge.options(id="due").enqueue().duplicate)
+
     def test_every_option_of_the_broker_is_known(self) -> None:
         self.create_queue()
         options = self.broker.options(self.queue)

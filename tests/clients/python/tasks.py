@@ -89,6 +89,15 @@ class Arguments(Case):
         self.assertEqual(job.result(), received[0])
         return received[0]
 
+    def receive(self, annotation: object, value: object) -> None:
+        """As from a producer with other code, whose call has not checked the value."""
+        def function(value: object) -> None: ...
+
+        function.__annotations__ = {"value": annotation}
+        task = self.app.task(name=uuid4().hex)(function)
+        self.app.push(task.queue, {"task": task.name, "args": {"value": value}})
+        self.jobs.run()
+
     def test_arguments_and_results_arrive_as_annotated(self):
         today, now = date(2030, 1, 31), datetime(2030, 1, 31, 9, tzinfo=timezone.utc)
         for annotation, value in [
@@ -102,7 +111,7 @@ class Arguments(Case):
             (datetime | date, today), (datetime | date, now), (str | UUID, "text"),
             (Annotated[date, "due"], today), (dict[Level, int], {Level.HIGH: 1}),
             (dict[NewType("Id", int), int], {1: 1}), (Reminder, Reminder()),
-            (Path, Path("/a b")), (bytes, b"\xff\0"),
+            (Path, Path("/a b")), (bytes, b"\xff\0"), (bytes | str, "abcd"), (float | UUID, 1),
         ]:
             with self.subTest(annotation):
                 self.assertEqual(repr(self.arrives(annotation, value)), repr(value))
@@ -146,7 +155,7 @@ class Arguments(Case):
             (Reminder | None, {"due": "never", "note": 1}, "value.note is unknown"),
         ]:
             with self.subTest(annotation), self.assertRaises(ArgumentError) as raised:
-                self.arrives(annotation, value)
+                self.receive(annotation, value)
             self.assertIn(text, str(raised.exception))
             self.assertEqual(self.jobs.enqueued[-1].attempts, 10)
 
@@ -158,7 +167,7 @@ class Arguments(Case):
             (Customer | None, {"id": str(uuid4()), "age": SECRET}, "value.age is"),
         ]:
             with self.subTest(annotation), self.assertRaises(ArgumentError) as raised:
-                self.arrives(annotation, value)
+                self.receive(annotation, value)
             job = self.jobs.enqueued[-1]
             self.assertIn(name, str(raised.exception))
             logged = "".join(traceback.format_exception(job.error))
@@ -285,7 +294,7 @@ class TestMode(Case):
         remote = self.app.task(remote=True, name="remote")(lambda: None)
         remote.enqueue()
         step.options(id="a", delay=3600).enqueue(1)
-        self.assertTrue(step.options(id="a").enqueue(-1).duplicate)
+        self.assertTrue(step.options(id="a", delay=60).enqueue(-1).duplicate)
         step.options(priority=5).enqueue_many([{"n": 0}])
         self.assertEqual(ran, [])
         self.jobs.run()

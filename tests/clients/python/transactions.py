@@ -70,8 +70,9 @@ class Connections(Transactions):
     def test_a_mistake_leaves_the_transaction_usable(self):
         self.assertRaisesRegex(TypeError, "function of", self.task.options(connection=7).enqueue, 0)
         with psycopg.connect(**self.broker.database) as db:
-            with self.assertRaisesRegex(ValueError, "NUL"):
-                self.task.options(connection=db).enqueue("\0")
+            for text in "\0", "\ud800", "\\\udfff":
+                with self.assertRaisesRegex(ValueError, "NUL character or a lone surrogate"):
+                    self.task.options(connection=db).enqueue(text)
             self.check(db)
 
     @slow

@@ -8,9 +8,13 @@ from .base.durations import MAX_DELAY, Duration, retry_after, seconds
 
 _THROTTLED_DELAY = 10  # seconds; a guess. The TypeScript library has the same value.
 _WEEK = 7 * 24 * 3600  # the broker's longest hold
-# Its groups turn "https://user:secret@host/path?token=1" into "https://host/path". urllib3 writes
-# only "url: /path?token=1".
-_URL = re.compile(r"(://|url: (?=/))(?:[^\s/?]*@)?([^\s?'\"]*)(?:\?[^\s'\"]*)?")
+_URL = re.compile(r"""
+    (:\\*/\\*/ | url:\ (?=/))  # JSON may escape the slashes; urllib3 writes only "url: /path"
+    (?: [^\s/?]*@ | [^\s/?:['"]*: (?!\d+\\*/) [^\s?@'"]*@ (?:[^\s/?]*@)? )?  # a password, no port
+    ((?: [^\s?#'"] | '\w )*)  # the host and the path
+    ((?: [?#]\S* (?:\ +\S*&[\w.%[\]-]+=\S*)* )?)  # a query may have spaces
+""", re.VERBOSE)
+_CLOSING = "'\")]}>\\,.:;"  # at the end of a query, these belong to the text around it
 
 
 class QueenError(Exception):
@@ -259,8 +263,8 @@ def drop_tracebacks(error: BaseException | None) -> None:
 
 
 def without_credentials(text: str) -> str:
-    """Removes the user, password and query from each URL in the text of an error."""
-    return _URL.sub(r"\1\2", text)
+    """Removes the user, password, query and fragment from each URL in the text of an error."""
+    return _URL.sub(lambda url: url[1] + url[2] + url[3][len(url[3].rstrip(_CLOSING)):], text)
 
 
 def describe(error: BaseException, default: str | None = None) -> str:

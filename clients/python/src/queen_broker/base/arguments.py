@@ -30,6 +30,7 @@ _JSON_TYPES = (str, int, float, bool, type(None), list, dict)
 COLLECTIONS: dict[type, type] = {
     list: list, set: set, frozenset: frozenset, tuple: tuple, abc.Set: set, abc.Sequence: list,
     abc.Collection: list, abc.Iterable: list}
+MAPPINGS = (dict, abc.Mapping, abc.MutableMapping)
 _PARSERS: dict[type, Callable[[Any], object]] = {
     UUID: UUID,
     bytes: lambda value: base64.b64decode(value, validate=True),
@@ -151,7 +152,7 @@ class Signature:
         raise error
 
     def result(self, value: object) -> Any:
-        decode = _decoder(_resolve(self.inspected.return_annotation, self._names))
+        decode = decoder(_resolve(self.inspected.return_annotation, self._names))
         return decode(value, "the result") if decode and value is not None else value
 
     def parameter_of(self, argument: str) -> str:
@@ -160,7 +161,7 @@ class Signature:
         return argument if argument in parameters else list(parameters)[-1]
 
     def hint(self, parameter: str) -> Any:
-        return _resolve(self.inspected.parameters[parameter].annotation, self._names)
+        return _hint_of(self.inspected.parameters[parameter], self._names)
 
     @cached_property
     def defaults(self) -> dict[str, Any]:
@@ -176,7 +177,7 @@ class Signature:
 def as_annotated(function: Callable[[], Any], hint: object, value: object) -> Any:
     """Converts the value of a step by `hint`, or else by the function's return annotation."""
     if hint is not None:
-        decode = _decoder(hint)
+        decode = decoder(hint)
         return decode(value, "the result") if decode else value
     if getattr(function, "__name__", None) == "<lambda>":  # the usual case needs no inspection
         return value
@@ -187,9 +188,9 @@ def as_annotated(function: Callable[[], Any], hint: object, value: object) -> An
     return signature.result(value)
 
 
-def converts(hint: Any) -> bool:
-    """Whether a worker converts the JSON value of an argument with this annotation."""
-    return _decoder(hint) is not None
+def is_parsed(kind: Any) -> bool:
+    """Whether a worker makes a value of this type from a string or a number."""
+    return kind in _PARSERS or isinstance(kind, type) and issubclass(kind, (Enum, PurePath))
 
 
 def field_hints(kind: Any) -> dict[str, Any]:
@@ -197,9 +198,9 @@ def field_hints(kind: Any) -> dict[str, Any]:
     if not isinstance(kind, type) or not _is_record(kind):
         return {}
     names = _names_of(kind)
-    hints = kind.__annotations__ if issubclass(kind, dict) else {
-        name: each.annotation for name, each in signature_of(kind).parameters.items()}
-    return {name: _resolve(hint, names) for name, hint in hints.items()}
+    if issubclass(kind, dict):
+        return {name: _resolve(hint, names) for name, hint in kind.__annotations__.items()}
+    return {name: _hint_of(each, names) for name, each in signature_of(kind).parameters.items()}
 
 
 def _is_record(kind: type) -> bool:
@@ -223,9 +224,9 @@ def _resolve(annotation: object, names: dict[str, Any]) -> Any:
         return Any
 
 
-def _parameter_decoder(parameter: inspect.Parameter, names: dict[str, Any]) -> Decoder | None:
+def _hint_of(parameter: inspect.Parameter, names: dict[str, Any]) -> Any:
     hint = _resolve(parameter.annotation, names)
-    return _decoder(typing.Optional[hint] if parameter.default is None else hint)
+    return typing.Optional[hint] if parameter.default is None else hint
 
 
 def is_model(hint: type) -> bool:
@@ -233,25 +234,25 @@ def is_model(hint: type) -> bool:
     return pydantic is not None and issubclass(hint, pydantic.BaseModel)
 
 
-def _decoder(hint: Any, aliases: tuple[object, ...] = ()) -> Decoder | None:
+def decoder(hint: Any, aliases: tuple[object, ...] = ()) -> Decoder | None:
     """Returns None if the JSON value needs no conversion."""
     if hasattr(hint, "__supertype__"):  # a NewType
-        return _decoder(hint.__supertype__, aliases)
+        return decoder(hint.__supertype__, aliases)
     if type(hint).__name__ == "TypeAliasType" and hint not in aliases:
         try:
-            return _decoder(hint.__value__, (*aliases, hint))
+            return decoder(hint.__value__, (*aliases, hint))
         except NameError:
             return None
     kind, members = typing.get_origin(hint) or hint, typing.get_args(hint)
     if kind is typing.Literal:
         enums = {type(each) for each in members if isinstance(each, Enum)}
-        return _decoder(enums.pop()) if len(enums) == 1 else None
-    parts = [_decoder(each, aliases) for each in members]
+        return decoder(enums.pop()) if len(enums) == 1 else None
+    parts = [decoder(each, aliases) for each in members]
     if kind in (typing.Union, types.UnionType):
         return _union(members, parts) if any(parts) else None
     if not isinstance(kind, type):
         return None
-    if kind in _PARSERS or issubclass(kind, (Enum, PurePath)):
+    if is_parsed(kind):
         return _checked(kind, lambda value, _: _PARSERS.get(kind, kind)(value))
     if hasattr(kind, "_from_stored"):  # a JobHandle
         restore = kind._from_stored
@@ -263,7 +264,7 @@ def _decoder(hint: Any, aliases: tuple[object, ...] = ()) -> Decoder | None:
     if kind in COLLECTIONS and (any(parts) or COLLECTIONS[kind] is not list):
         fixed = kind is tuple and members and members[-1] is not ...
         return _checked(kind, partial(_collection, COLLECTIONS[kind], parts or [None], fixed))
-    if kind in (dict, abc.Mapping, abc.MutableMapping) and len(members) == 2:
+    if kind in MAPPINGS and len(members) == 2:
         key = _number_key(members[0]) or parts[0]
         return _checked(kind, partial(_mapping, key, parts[1])) if key or parts[1] else None
     return None
@@ -357,7 +358,7 @@ class _Fields:
         self._required: set[str] = set()
         self._is_closed = exact
         for name, parameter in signature.parameters.items():
-            decode = _parameter_decoder(parameter, names)
+            decode = decoder(_hint_of(parameter, names))
             if parameter.kind is parameter.VAR_KEYWORD:
                 self._others, self._is_closed = decode, False
             elif parameter.kind is not parameter.VAR_POSITIONAL:
@@ -405,5 +406,5 @@ class _Record:
         if not issubclass(kind, dict):
             return _Fields(signature_of(kind), _names_of(kind), exact=True)
         fields = _Fields(inspect.Signature(), {}, exact=False)  # a key need not be a valid name
-        fields.named = {name: _decoder(hint) for name, hint in field_hints(kind).items()}
+        fields.named = {name: decoder(hint) for name, hint in field_hints(kind).items()}
         return fields

@@ -34,6 +34,8 @@ _UNIT_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 
 
 def seconds(name: str, duration: Duration, limit: float = math.inf) -> float:
+    if duration is True:
+        raise TypeError(f"{name} must be a duration, not True")
     value = duration if isinstance(duration, (int, float)) else _to_seconds(name, duration)
     if not 0 <= value <= limit or value == math.inf:
         allowed = "a number of seconds" if limit == math.inf else f"from 0 to {limit}"

@@ -1,21 +1,28 @@
 """Rejects the values that their reader would not receive as they were sent.
 
-It follows the annotations and builds no object, because a constructor may have side effects. A
-value that JSON cannot hold at all passes, and the encoder rejects it.
+It follows the annotations, and avoids the application's constructors and validators, which may have
+side effects. A value that JSON cannot hold at all passes, and the encoder rejects it.
 """
 import dataclasses
+import json
 import types
 import typing
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from datetime import datetime
 from functools import cached_property
 from typing import Any
 
+from ..errors import ValidationError
 from .arguments import (
-    COLLECTIONS, MAX_DEPTH, Signature, converts, field_hints, is_model, to_plain, too_deep)
+    COLLECTIONS, MAPPINGS, MAX_DEPTH, Decoder, Signature, decoder, field_hints, is_model, is_parsed,
+    to_json, to_plain, too_deep)
+from .signatures import signature_of
 
 _SCALARS = frozenset((str, int, float, bool, type(None)))
+_ACCEPTED: dict[Any, Any] = {
+    **{each: each for each in (*_SCALARS, dict)}, float: (int, float), list: (list, tuple)}
+"""The values that each JSON type takes as a member of a union."""
 
 
 class _Change(Exception):
@@ -37,9 +44,9 @@ class RoundTrip:
     def check(self, arguments: Mapping[str, object]) -> None:
         """Raises TypeError unless the task's annotations restore the arguments."""
         for name, value in arguments.items():
-            if type(value) not in _SCALARS:
-                if (parameter := self._signature.parameter_of(name)) not in self._shapes:
-                    self._shapes[parameter] = _Shape(self._signature.hint(parameter))
+            if (parameter := self._signature.parameter_of(name)) not in self._shapes:
+                self._shapes[parameter] = _Shape(self._signature.hint(parameter))
+            if type(value) not in _SCALARS or self._shapes[parameter].decode:
                 subject = f"the argument {name} of task {self._task}"
                 _require(self._shapes[parameter], value, subject, "convert or annotate it")
 
@@ -97,41 +104,77 @@ class _Shape:
 
     def check(self, value: Any, levels: int) -> None:
         """Raises _Change, or RecursionError if the value has more than `levels`."""
-        if type(value) in _SCALARS:
-            return
-        if not self._converts or levels <= 0:
-            _check_plain(value, levels)
+        if not self.decode or levels <= 0:
+            if type(value) not in _SCALARS:
+                _check_plain(value, levels)
         elif self._alternatives:
             self._check_union(value, levels)
         elif self._fields:
-            for name, each in _fields_of(value):
-                self._fields.get(name, _ANY).check(each, levels - 1)
-        elif self._kind in COLLECTIONS and isinstance(value, (list, tuple, set, frozenset)):
+            self._check_record(value, levels)
+        elif self._kind in COLLECTIONS:
+            is_fixed = self._kind is tuple and self._parts and ... not in self._hint.__args__
+            if not isinstance(value, (list, tuple, set, frozenset)) or (
+                    is_fixed and len(value) != len(self._parts)):
+                raise self._invalid(value)
             parts = self._parts or [_ANY]
             for part, each in zip(parts if len(parts) > 1 else parts * len(value), value):
                 part.check(each, levels - 1)
-        elif len(self._parts) == 2 and isinstance(value, dict):
-            for key, each in value.items():
-                if not self._converts_keys:
-                    _check_key(key)
-                self._parts[1].check(each, levels - 1)
-        elif self._kind in COLLECTIONS:
-            _check_plain(value, levels)
-        elif isinstance(value, datetime):
-            _check_zone(value)
+        elif self._kind in MAPPINGS:
+            self._check_mapping(value, levels)
+        elif is_parsed(self._kind) or self._kind is typing.Literal:
+            if isinstance(value, datetime):
+                _check_zone(value)
+            if self._kind is bytes and isinstance(value, str):  # it would be read as base64
+                raise self._arrives_as_this(value)
+            if type(value) is not self._kind and not _accepts(self.decode, value):
+                raise self._invalid(value)
         elif is_model(type(value)) and self._kind in type(value).__mro__:
             if _model_fields(type(value)) - _model_fields(self._kind):
                 raise self._arrives_as_this(value)
+        elif value is None and not (
+                is_model(self._kind) and _model_fields(self._kind) & {"root", "__root__"}):
+            raise self._invalid(value)
+
+    def _check_record(self, value: Any, levels: int) -> None:
+        fields = _fields_of(value)
+        if issubclass(self._kind, tuple):
+            fits = isinstance(value, (list, tuple)) and len(value) <= len(self._fields)
+            fields = dict(zip(self._fields, value)) if fits else None
+        if fields is None:
+            raise self._invalid(value)
+        if fields.keys() != self._fields.keys() and not issubclass(self._kind, dict):
+            try:
+                signature_of(self._kind).bind(**fields)
+            except TypeError as error:
+                raise _Change(f"{self._invalid(value)} ({error})") from None
+        for name, each in fields.items():
+            self._fields.get(name, _ANY).check(each, levels - 1)
+        if dataclasses.is_dataclass(value) and (lost := _lost_field(value)):
+            raise _Change(f"the field {lost} of {type(value).__name__} would arrive changed",
+                          "remove its init=False, or add compare=False if that does not matter")
+
+    def _check_mapping(self, value: Any, levels: int) -> None:
+        if not isinstance(value, dict):
+            raise self._invalid(value)
+        for key, each in value.items():
+            if not self._decode_keys:
+                _check_key(key)
+            elif self._parts[0]._kind is bytes:
+                self._parts[0].check(key, levels)
+            self._parts[1].check(each, levels - 1)
+        if self._decode_keys and not _accepts(self._decode_keys, dict.fromkeys(value)):
+            raise _Change("a key is not valid")
 
     def _check_union(self, value: Any, levels: int) -> None:
         """The first member that accepts the JSON converts it, unless it has a member's type."""
-        members = self._alternatives
+        members = [each for each in self._alternatives
+                   if each.decode or isinstance(value, _ACCEPTED.get(each._kind, object))]
         if dataclasses.is_dataclass(value):
-            names = {name for name, _ in _fields_of(value)}
+            names = set(_fields_of(value) or ())
             first = next((each for each in members if each._fields.keys() == names), None)
             if first and first._fields and not isinstance(value, first._kind):
                 raise first._arrives_as_this(value)
-        plain = [each for each in members
+        plain = [each for each in self._alternatives
                  if each._kind in (str, int, float) and isinstance(to_plain(value), each._kind)]
         changes = []
         for each in plain or members:
@@ -145,13 +188,17 @@ class _Shape:
         return _Change(
             f"a value of type {type(value).__name__} would arrive as {self._kind.__name__}")
 
-    @cached_property
-    def _converts(self) -> bool:
-        return converts(self._hint)
+    def _invalid(self, value: object) -> _Change:
+        return _Change(
+            f"a value of type {type(value).__name__} is not a valid {self._kind.__name__}")
 
     @cached_property
-    def _converts_keys(self) -> bool:
-        return converts(types.GenericAlias(dict, (self._parts[0]._hint, Any)))
+    def decode(self) -> Decoder | None:
+        return decoder(self._hint)
+
+    @cached_property
+    def _decode_keys(self) -> Decoder | None:
+        return decoder(types.GenericAlias(dict, (self._parts[0]._hint, Any)))
 
     @cached_property
     def _parts(self) -> list["_Shape"]:
@@ -179,12 +226,28 @@ def _model_fields(model: Any) -> set[str]:
     return set(model.model_fields if hasattr(model, "model_fields") else model.__fields__)
 
 
-def _fields_of(value: Any) -> Iterator[tuple[str, object]]:
-    """Any other value is converted as the annotation asks, or fails in the worker."""
+def _accepts(decode: Decoder, value: object) -> bool:
+    try:
+        decode(json.loads(to_json(value)), "")
+    except ValidationError:
+        return False
+    return True
+
+
+def _fields_of(value: Any) -> dict[str, object] | None:
+    """Returns None unless the value travels as an object."""
     if dataclasses.is_dataclass(value):
-        yield from ((each.name, getattr(value, each.name))
-                    for each in dataclasses.fields(value) if each.init)
-    elif isinstance(value, dict):
-        yield from value.items()
-    elif isinstance(value, tuple):
-        yield from zip(getattr(value, "_fields", ()), value)
+        return {each.name: getattr(value, each.name)
+                for each in dataclasses.fields(value) if each.init}
+    fields = to_plain(value) if is_model(type(value)) else value
+    return fields if isinstance(fields, dict) else None
+
+
+def _lost_field(value: Any) -> str | None:
+    """A field with init=False is not sent, and only the constructor can tell what it becomes."""
+    if names := [each.name for each in dataclasses.fields(value) if each.compare and not each.init]:
+        with suppress(Exception):  # the constructor fails, or a value cannot be compared
+            copy = dataclasses.replace(value)
+            return next((name for name in names
+                         if getattr(copy, name, None) != getattr(value, name, None)), None)
+    return None

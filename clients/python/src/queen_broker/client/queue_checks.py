@@ -11,6 +11,7 @@ from ..protocol.transport import Transport
 log = logging.getLogger("queen_broker.client.sender")  # programs may filter by this name
 
 _OUTAGE_PAUSE = 30  # seconds for which `attempt` does not ask a broker that was down; a guess
+_ENCRYPTION_CHECK = 30  # seconds for which a queue is trusted to stay encrypted
 
 
 class QueueChecks:
@@ -21,17 +22,22 @@ class QueueChecks:
         self._transport = transport
         self._next_attempts: dict[str, float] = {}
         self._created: set[str] = set()
+        self._encrypted_until: dict[str, float] = {}  # these queues are never in `_created`
         self._cumulative: dict[str, QueueSettings] = {}  # task queues, as they were last read
         self._targets: set[tuple[str, str]] = set()
 
     def is_ready(self, queue: str) -> bool:
-        return queue in self._created or queue not in self._registry.queues
+        return (queue in self._created or queue not in self._registry.queues
+                or monotonic() < self._encrypted_until.get(queue, 0))
 
     async def create(self, queue: str, deadline: float, encrypted: bool = False) -> None:
         """Precedes the first message of a task, which would otherwise create an ordered queue."""
         if self.is_ready(queue):
             return
-        declared = self._registry.queues[queue]
+        declared, until = self._registry.queues[queue], monotonic() + _ENCRYPTION_CHECK
+        if queue in self._encrypted_until and await self._is_encrypted(queue, deadline):
+            self._encrypted_until[queue] = until
+            return
         try:
             settings = await load_settings(self._transport(), declared, declare=True,
                                            encrypt=encrypted, deadline=deadline)
@@ -54,7 +60,10 @@ class QueueChecks:
             is_encrypted = await self._is_encrypted(queue, deadline)
         if not is_encrypted:
             await self.check_plaintext(queue, deadline)
-        self._created.add(queue)
+        if declared.merged.get("encryptionEnabled"):
+            self._encrypted_until[queue] = until
+        else:
+            self._created.add(queue)
 
     async def try_to_create(self, queue: str) -> None:
         await self.attempt(f"check that queue {queue} exists",

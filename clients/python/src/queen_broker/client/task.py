@@ -12,7 +12,7 @@ from ..base.arguments import Signature, to_json
 from ..base.background import complete
 from ..base.durations import MAX_WAIT, Duration, Time, is_time, seconds, timestamp, zone_name
 from ..base.options import checked
-from ..base.round_trip import RoundTrip
+from ..base.round_trip import RoundTrip, require_unchanged
 from ..errors import BrokerError, PartialEnqueueError, name_job
 from ..jobs.job import CURRENT_JOB, Handler
 from ..jobs.notices import FailureHook
@@ -230,6 +230,7 @@ class Task(Generic[P, R, E]):
                 raise TypeError(f"a schedule of task {self.name} cannot have the option {option}")
         if cron and not timezone and (zone := self._registry.local_zone):
             raise ValueError(f'schedule {name} needs a timezone, such as "{zone}" or "UTC"')
+        require_unchanged("the headers", given.get("headers"))
         partition = self._partition(arguments)
         payload: dict[str, object] = {"task": self.name, "args": arguments}
         if (expires := given.get("expires")) is not None:
@@ -310,6 +311,8 @@ class Task(Generic[P, R, E]):
     ) -> list[E]:
         if self._options.get("id") is not None or self._options.get("job_id") is not None:
             raise ValueError("several jobs cannot share one id; pass ids or job_ids")
+        if isinstance(given, Mapping):
+            raise TypeError("enqueue_many takes a list with a mapping of arguments for each job")
         rows, jobs = list(given), []
         own = {name: list(values) for name, values in (("id", ids), ("job_id", job_ids))
                if values is not None}

@@ -207,12 +207,13 @@ class Job:
             raise RuntimeError("call emit on a job that the handler has received, before it ends")
         self._require_no_steps()
         require_unchanged(f"a message for queue {queue}", payload)
+        require_unchanged("the headers", headers := dict(headers or {}))
         # Until the first call, `_emitted` is only the class's default, so `vars` does not have it.
         emitted = vars(self).setdefault("_emitted", [])
         if len(emitted) >= MAX_EMITTED:
             raise ValueError(f"a job can emit at most {MAX_EMITTED} messages")
         # Copy the payload through JSON, because the handler may change it afterwards.
-        emitted.append(NewJob(queue, json.loads(to_json(payload)), headers=dict(headers or {}),
+        emitted.append(NewJob(queue, json.loads(to_json(payload)), headers=headers,
                               partition=self.partition if partition is None else partition))
 
     def fail(self, error: BaseException | str) -> None:

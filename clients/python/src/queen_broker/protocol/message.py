@@ -11,6 +11,7 @@ from urllib.parse import quote
 from ..base.arguments import to_json
 from ..base.durations import Duration, milliseconds, seconds
 from ..base.options import checked_constructor
+from ..base.round_trip import require_unchanged
 from ..errors import IdConflictError
 
 _NAME = re.compile(r"(?!\.\.?\Z)[^\x00-\x1f\x7f-\x9f]+")
@@ -190,6 +191,7 @@ def encode(job: NewJob) -> Message:
     if job.priority:
         item["priority"] = int(job.priority)
     if job.headers:
+        require_unchanged("the headers", job.headers)
         item["headers"] = job.headers
     data = to_json(item).encode(errors="backslashreplace")  # surrogates become JSON escapes
     return Message(job.queue, message_id, job_id, data.decode(), len(data), job._has_chosen_job_id,

@@ -13,7 +13,7 @@ from typing import Any
 SqlConnection = object
 """A connection of psycopg, asyncpg, SQLAlchemy or Django, or a function of (sql, params)."""
 
-_ESCAPED_NUL = re.compile(r"(?<!\\)(?:\\\\)*\\u0000")
+_NOT_IN_JSONB = re.compile(r"(?<!\\)(?:\\\\)*\\u(?:0000|d[89a-f])")
 _POOLS = ("Pool", "Engine", "AsyncEngine", "ConnectionPool", "AsyncConnectionPool",
           "AbstractConnectionPool", "sessionmaker", "async_sessionmaker")
 
@@ -23,9 +23,9 @@ def check(connection: SqlConnection, item: str) -> None:
     if any(each.__name__ in _POOLS for each in type(connection).__mro__):
         raise TypeError(f"{type(connection).__name__} is not in a transaction; "
                         "pass one of its connections or sessions")
-    if _ESCAPED_NUL.search(item):
-        raise ValueError("a job with a NUL character cannot be enqueued in a transaction, "
-                         "because PostgreSQL's jsonb cannot hold one")
+    if _NOT_IN_JSONB.search(item):
+        raise ValueError("a job with a NUL character or a lone surrogate cannot be enqueued in a "
+                         "transaction, because PostgreSQL's jsonb cannot hold one")
 
 
 async def stage(connection: SqlConnection, items: str, tenant: str | None, is_async: bool) -> float:

@@ -136,6 +136,8 @@ class Recorder:
             item["delayMs"] = milliseconds("delay", job.delay)
         if max(item.get("delayMs", 0), item.get("maxWaitMs", 0)) > MAX_WAIT * 1000:
             raise BrokerError("a delay must not exceed 90 days (status 400)", 400, "bad_request")
+        if not message.id:
+            return rejected(BrokerError("an id must not be empty (status 400)", 400, "bad_request"))
         if first := self._duplicated(item):
             error = message.conflict(first.task)
             return rejected(error) if error else resolved(Receipt(message.id, True, message.job_id))
@@ -190,6 +192,7 @@ class Recorder:
         earlier = reversed(self.enqueued)
         return next((other for other in earlier if other.queue == item["queue"] and (
             (other.id, other.partition) == (message_id, item.get("partition"))
+            and (other.delay if item.get("delayMs") else other._has_entered_queue)
             or (job_id and other.job_id == job_id and (
                 other.state in UNFINISHED or str(message_id).startswith(ONCE))))), None)
 

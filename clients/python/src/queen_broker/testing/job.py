@@ -103,6 +103,10 @@ class RecordedJob:
         stored = self._steps.signals | self._steps.entries
         return {name: each["value"] for name, each in stored.items()}
 
+    @property
+    def _has_entered_queue(self) -> bool:
+        return not self.delay or self.state != "scheduled" or self._offset is not None
+
     def _in_group(self, group: str) -> "RecordedJob":
         if group not in self._copies:
             copy = self._copies[group] = RecordedJob(
