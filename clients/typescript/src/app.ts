@@ -2,7 +2,7 @@ import type { Json, Saved, Schema } from './base/arguments.js';
 import type { Duration } from './base/durations.js';
 import { checkRange, QueenError, report } from './base/errors.js';
 import { defaultLogger, warnOnce, type Logger } from './base/logger.js';
-import { checkOptions, type Checked, type Table } from './base/options.js';
+import { checkOptions, limitArguments, type Checked, type Table } from './base/options.js';
 import { requireUnchanged } from './base/round-trip.js';
 import { CONSUMER, toConsumer, type ConsumerOptions } from './client/consumer.js';
 import { JobHandle } from './client/handle.js';
@@ -112,6 +112,10 @@ const APP: Table<AppOptions> = {
 
 /** An application's tasks and consumers, and its connection to the brokers. */
 export class App<Track extends boolean = false> {
+  static {
+    limitArguments(this.prototype, { push: 3 });
+  }
+
   readonly #parts: Internals;
   readonly #track: boolean;
   readonly #taskDefaults: Checked<TaskDefaults>;

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import type { App } from './app.js';
 import type { Duration } from './base/durations.js';
 import { BrokerError, checkRange, JobFailedError, QueenError } from './base/errors.js';
-import { checkOptions, toMs, type Table } from './base/options.js';
+import { checkOptions, limitArguments, toMs, type Table } from './base/options.js';
 import { internalsOf, type Internals } from './client/internals.js';
 import type { Attempt } from './jobs/attempt.js';
 import type { Subscription } from './jobs/job.js';
@@ -70,6 +70,10 @@ const RUN: Table<RunOptions> = { throwOnFailure: 'boolean' };
 
 /** The result of `capture`. It lists and runs the jobs that the App has enqueued since. */
 class Capture {
+  static {
+    limitArguments(this.prototype, { run: 1, skip: 1, clear: 0 });
+  }
+
   /** Every job so far, oldest first. A duplicate is dropped and a debounced call replaced, as by a broker. */
   readonly enqueued: CapturedJob[] = [];
   readonly #app: Internals;
@@ -87,6 +91,8 @@ class Capture {
   readonly #endings = new WeakMap<CapturedJob, { notice: CapturedJob; started?: true; compensates?: boolean }>();
   /** The jobs that have been cancelled. Their ids are free, even while they still run. */
   readonly #cancelled = new WeakSet<CapturedJob>();
+  /** The jobs that were enqueued with a delay. */
+  readonly #delayed = new WeakSet<CapturedJob>();
   readonly #stops = new CapturedStops({
     stepsOf: (job) => this.#steps.get(job)!,
     parentOf: (job) => this.#parents.get(job),
@@ -266,6 +272,7 @@ class Capture {
   async #store(eager: boolean, item: Item, task?: string, inTransaction = false): Promise<Receipt> {
     const { transactionId: id, jobId } = item;
     if (item.delayMs! > MAX_WAIT_MS) throw new BrokerError('a delay is at most 90 days (status 400)', 400);
+    if (!/^[^\p{Cc}]+$/u.test(id)) throw new BrokerError('an id is empty or has control characters (status 400)', 400);
     const duplicate = this.#duplicated(item) !== undefined;
     const predecessor = jobId === undefined ? undefined : this.#find(item.queue, jobId);
     const job = duplicate ? undefined : this.#add(item, task, inTransaction);
@@ -279,12 +286,16 @@ class Capture {
   }
 
   /** Returns the earlier job because of which a broker would drop this one. */
-  #duplicated({ queue, transactionId, jobId, partition, debounceKey }: Item): CapturedJob | undefined {
+  #duplicated({ queue, transactionId, jobId, partition, debounceKey, delayMs }: Item): CapturedJob | undefined {
     if (debounceKey !== undefined) return undefined;
     return this.enqueued.findLast((job) => {
       const isOpen = !isFinished(job) && !this.#cancelled.has(job);
       const holdsId = jobId !== undefined && job.jobId === jobId && (isOpen || transactionId.startsWith(ONCE));
-      return job.queue === queue && (holdsId || (job.id === transactionId && job.partition === partition));
+      // A delayed job meets only the ids of other delayed jobs. Its own id meets the rest once it is due.
+      const isCompared = delayMs ? this.#delayed.has(job) : !this.#delayed.has(job) || this.#runs.has(job);
+      return (
+        job.queue === queue && (holdsId || (isCompared && job.id === transactionId && job.partition === partition))
+      );
     });
   }
 
@@ -331,6 +342,7 @@ class Capture {
       attempts: 0,
       errors: [],
     };
+    if (delayMs > 0) this.#delayed.add(job);
     this.#groups.add(job);
     const isOrdered = () => this.#settingsOf(queue).ordering !== 'none';
     const create = (items: Item[]) => this.#addChildren(job, items);

@@ -158,20 +158,23 @@ async function sendAll({ send: calls, database, commit }) {
   return results;
 }
 
+/** A method without options rejects even an empty object. */
+const unlessEmpty = (options) => (Object.keys(options).length > 0 ? options : undefined);
+
 async function callHandle({ job, method, queue = settings.tasks[0], args = [], close, ...options }) {
   const handle = handles.get(job) ?? app.job(queue, job);
   const closing = close && handle.status().then(() => app.close());
-  return (await Promise.all([handle[method](...args, options), closing]))[0];
+  return (await Promise.all([handle[method](...args, unlessEmpty(options)), closing]))[0];
 }
 
 async function callCapture({ capture, ms, throwOnFailure = false }) {
   if (capture === 'enqueued')
     return recorder.enqueued.map(({ task, payload, args = payload, state }) => ({ task, args, state }));
-  return recorder[capture](ms ?? { throwOnFailure });
+  return recorder[capture](capture === 'run' ? { throwOnFailure } : ms);
 }
 
 function callSchedules({ schedules, method, args = [], ...options }) {
-  return TASKS[schedules].schedules[method](...args, options);
+  return TASKS[schedules].schedules[method](...args, unlessEmpty(options));
 }
 
 async function call({ queueObject, concurrency, ...command }) {
@@ -179,9 +182,9 @@ async function call({ queueObject, concurrency, ...command }) {
   const { method, group, to, ...filter } = command;
   if (group) {
     const object = app.queues(queueObject).group(group);
-    return object[method](method === 'seek' ? to : { ...filter, ...(to && { to }) });
+    return object[method](method === 'seek' ? to : unlessEmpty({ ...filter, ...(to && { to }) }));
   }
-  if (queueObject) return app.queues(queueObject)[method](filter);
+  if (queueObject) return app.queues(queueObject)[method](method === 'removeMatching' ? filter : unlessEmpty(filter));
   if (concurrency !== undefined) return worker.setConcurrency(concurrency);
   return (command.job ? callHandle : callCapture)(command);
 }

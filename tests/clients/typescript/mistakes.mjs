@@ -1,14 +1,15 @@
 // How options and arguments are checked, and the forms that they can take.
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { Postpone, Retry, Throttled } from 'queen-broker';
 import { capture } from 'queen-broker/testing';
 import { z } from 'zod';
-import { broker, createApp } from './support.mjs';
+import { broker, createApp, createProxy } from './support.mjs';
 
 class Money {
   cents = 5;
@@ -60,6 +61,33 @@ const MISTAKES = [
   [/Infinity would arrive as null/, enqueue({ total: Object.assign(new Money(), { most: Infinity }) }, {}, z.any())],
   [/Date would not survive JSON/, enqueue({ due: new Date('soon') }, {}, z.any())],
   [/headers, a value of type Set/, enqueue({}, { headers: { roles: new Set() } })],
+  [/headers, a value of type Date/, enqueue({}, { headers: { at: new Date() } })],
+  [/in the headers, .* Date/, (app) => app.task('t', {}).schedule({}, { everyMs: 5000, headers: { at: new Date() } })],
+  [/option headers .* not an instance of Headers/, enqueue({}, { headers: new Headers({ a: 'b' }) })],
+  [
+    /the headers, a value of type Date/,
+    async (app, jobs) => {
+      await app.task('flow', { retries: 0 }, (_, job) => job.emit('q', 1, { headers: { at: new Date() } })).enqueue({});
+      await jobs.run();
+    },
+  ],
+  [/argument a of task mail, .* Date would arrive/, enqueue({ a: new Date() }, {}, z.any())],
+  [/argument b of task mail, .* Buffer would arrive/, enqueue({ b: Buffer.from('b') }, {}, z.object({ b: z.any() }))],
+  [
+    /argument c of task mail, .* Date/,
+    enqueue({ c: { d: new Date() } }, {}, z.object({ c: z.record(z.string(), z.any()) })),
+  ],
+  [
+    /argument d of task mail, .* Money/,
+    enqueue(
+      { d: [new Money()] },
+      {},
+      z.any().refine(async () => true),
+    ),
+  ],
+  [/arguments of task mail must be a plain object/, enqueue(Promise.resolve({ x: 3 }))],
+  [/options of enqueue .* not an instance of Promise/, enqueue({}, Promise.resolve({ delayMs: 5 }))],
+  [/at must be a valid Date/, enqueue({}, { at: '2027-02-30T00:00:00Z' })],
   [/nested too deeply.*512 levels/, enqueue({ tree: JSON.parse('['.repeat(990) + ']'.repeat(990)) })],
   [/partition must be a string or an integer/, enqueue({}, { partition: { toJSON: () => 'p' } })],
   [/connection is a pool/, enqueue({}, { connection: { query: fail, getRepository() {} } })], // TypeORM's
@@ -88,6 +116,82 @@ export default function () {
     await assert.rejects(app.job('q', 'a').result({ timeout: 5 }), /did you mean timeoutMs/);
     assert.throws(() => app.task('t', { atMostOnce: true }), /must be tracked/);
     assert.throws(() => app.task('t', { atMostOnce: true, track: true, retries: 1 }), /cannot have retries/);
+  });
+
+  it('changes nothing for an argument that a method does not take', async (t) => {
+    const app = createApp(t);
+    const jobs = capture(app);
+    const task = app.task('mail', { track: true });
+    const handle = await task.enqueue({});
+    const queue = app.queues('default');
+    const calls = [
+      ...['pause', 'resume', 'purge', 'removeWaiting'].map((method) => [queue, method]),
+      [queue, 'removeMatching', { task: 'mail' }],
+      [queue, 'clearFailed', {}],
+      [queue.group('g'), 'clearFailed'],
+      [queue.group('g'), 'seek', 'new'],
+      [handle, 'cancel'],
+      [handle, 'signal', 'go', 1],
+      [task, 'enqueue', {}, {}],
+      [task.schedules, 'remove', 'daily'],
+      [app, 'push', 'default', 1, {}],
+    ];
+    for (const [object, method, ...args] of calls) {
+      for (const surplus of [{ dryRun: true }, 'b', [], null]) {
+        await assert.rejects(object[method](...args, surplus), new RegExp(`^TypeError: ${method} takes`));
+      }
+    }
+    await assert.rejects(queue.clearFailed([]), TypeError);
+    await assert.rejects(queue.removeMatching({ task: 'mail', args: new Map([['id', 1]]) }), TypeError);
+    await assert.rejects(queue.group('g').seekPartition({ partition: 1, offset: 0, dryRun: true }), TypeError);
+    assert.throws(() => jobs.clear('mail'), TypeError);
+    assert.deepEqual([jobs.enqueued.map(({ state }) => state), await queue.isPaused()], [['waiting'], false]);
+    jobs.restore('SIGTERM');
+    await app.close('SIGTERM', 15);
+  });
+
+  it('stores an error without the secrets of its URLs', async (t) => {
+    const app = createApp(t);
+    const jobs = capture(app);
+    const task = app.task('fail', { retries: 0 }, ({ text }) => Promise.reject(new Error(text)));
+    for (const [text, stored = text] of [
+      [`http://h/x?q=o'b&key=SECRET failed`, 'http://h/x failed'],
+      ['("http://h/x?f={"a":1}&k=SECRET"), twice', '("http://h/x"), twice'],
+      ['http://h/x?a=b c&k=SECRET failed', 'http://h/x failed'],
+      ['postgres://u:a/SECRET@h/db', 'postgres://h/db'],
+      [String.raw`"https:\/\/u:SECRET@h\/x?k=SECRET"`, String.raw`"https:\/\/h\/x"`],
+      ['http://h/x#token=SECRET', 'http://h/x'],
+      ['http://h:80/@scope/x and http://[::1]:80/a@b'],
+    ]) {
+      await task.enqueue({ text });
+      await jobs.run({ throwOnFailure: false });
+      assert.equal(jobs.enqueued.at(-1).errors[0].split('\n')[0], `Error: ${stored}`);
+    }
+  });
+
+  it('notices that the encryption of a queue has been switched off', async (t) => {
+    const proxy = await createProxy(t, ({ url, route, body }, response) => {
+      if (url.endsWith('/encryption')) return response.end('{"encrypted":false}');
+      return (
+        route === 'configure' &&
+        body.includes('encryptionEnabled') &&
+        response.end('{"options":{"encryptionEnabled":true}}')
+      );
+    });
+    const program = `const app = new (require('queen-broker').App)();
+      const queues = [crypto.randomUUID(), crypto.randomUUID()];
+      queues.forEach((queue, n) => app.queue(queue, n ? { leaseTime: 60 } : { encryptionEnabled: true }));
+      let time = 0;
+      performance.now = () => time;
+      (async () => {
+        for (time of [0, 29_000, 31_000, 32_000]) {
+          for (const queue of queues) console.log(await app.push(queue, 1).then(() => 'ok', (error) => error.constructor.name));
+        }
+      })()`;
+    const options = { cwd: new URL('.', import.meta.url), env: { QUEEN_URL: proxy.url } };
+    const { stdout } = await promisify(execFile)(process.execPath, ['-e', program], options);
+    assert.equal(stdout.replaceAll('\n', ' '), 'ok ok ok ok EncryptionError ok EncryptionError ok ');
+    assert.equal(proxy.requests.filter(({ url }) => url.endsWith('/encryption')).length, 2);
   });
 
   it('accepts plain data of any realm or class, and what a schema can restore', async (t) => {

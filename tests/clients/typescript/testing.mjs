@@ -8,7 +8,7 @@ import pg from 'pg';
 import { PermanentError, Postpone } from 'queen-broker';
 import { capture } from 'queen-broker/testing';
 import { z } from 'zod';
-import { createApp, createProxy } from './support.mjs';
+import { broker, createApp, createProxy } from './support.mjs';
 
 export default function () {
   it('leaves a job that the schema rejects out of its batch', async (t) => {
@@ -30,7 +30,7 @@ export default function () {
     const task = app.task('mail', { queue: 'q' });
     const jobs = capture(app);
     await task.enqueue({ to: 'ada', cc: undefined }, { id: 'a', delayMs: 5, connection: assert.fail });
-    assert.equal((await task.enqueue({}, { id: 'a' })).duplicate, true);
+    assert.equal((await task.enqueue({}, { id: 'a', delayMs: 5 })).duplicate, true);
     await assert.rejects(task.enqueue({}, { connection: new pg.Pool() }), /is a pool/);
     await jobs.run();
     assert.deepEqual(
@@ -41,6 +41,25 @@ export default function () {
     jobs.restore();
     await app.push('restored', 1);
     assert.equal(proxy.to('push').length, 1);
+  });
+
+  it('compares the ids of delayed jobs and others as a broker does', async (t) => {
+    for (const isCaptured of [false, true]) {
+      const app = createApp(t);
+      const queue = await broker.queue();
+      const [a, b] = ['a', 'b'].map((name) => app.task(name, { queue }, () => {}));
+      const jobs = isCaptured && capture(app);
+      const delays = [undefined, '1h'];
+      for (const [id, [first, second]] of [delays, delays.toReversed()].entries()) {
+        await a.enqueue({}, { id, delayMs: first });
+        assert.equal((await b.enqueue({}, { id, delayMs: second })).duplicate, false);
+        await assert.rejects(b.enqueue({}, { id, delayMs: first }), { name: 'IdConflictError' });
+      }
+      await a.enqueue({}, { id: 'due', delayMs: 1 });
+      await (jobs ? jobs.run() : broker.depthIs(queue, 3, 0));
+      await assert.rejects(b.enqueue({}, { id: 'due' }), { name: 'IdConflictError' });
+      await assert.rejects(a.enqueue({}, { id: '' }), { name: 'BrokerError', status: 400 });
+    }
   });
 
   it('runs jobs through the schema, the middleware and the retries', async (t) => {

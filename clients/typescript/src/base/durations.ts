@@ -29,9 +29,14 @@ export function isNumericText(value: unknown): value is string {
   return typeof value === 'string' && value.trim() !== '' && Number.isFinite(Number(value));
 }
 
+/** `Date.parse` takes 30 February for a day in March. */
+function hasDay(isoTime: string): boolean {
+  return new Date(isoTime.slice(0, 10)).getUTCDate() === Number(isoTime.slice(8, 10));
+}
+
 /** Returns milliseconds since the epoch. */
 export function toTime(name: string, time: Time): number {
-  const ms = typeof time === 'string' ? ISO_TIME.test(time) && Date.parse(time) : time?.getTime?.();
+  const ms = typeof time === 'string' ? ISO_TIME.test(time) && hasDay(time) && Date.parse(time) : time?.getTime?.();
   if (ms !== false && Number.isFinite(ms)) return ms;
   throw new TypeError(`${name} must be a valid Date, or ISO text with a time zone`);
 }

@@ -292,14 +292,19 @@ export function checkInteger(name: string, value: number, min: number, max = Inf
 }
 
 /**
- * Its groups turn `https://me:secret@host/path?token=1` into `https://host/path`. It skips the `file:` URLs of a stack,
- * whose line numbers follow the query. The text of a Python command may have only `url: /path?token=1`.
+ * JSON may escape the slashes. This skips the `file:` URLs of a stack, whose line numbers follow the query. The text of
+ * a Python command may have only `url: /path?token=1`.
  */
-const URLS = /((?<!file):\/\/|url: (?=\/))(?:[^\s/?]*@)?([^\s?'"]*)(?:\?[^\s'"]*)?/g;
+const URL_START = /((?<!file):\\*\/\\*\/|url: (?=\/))/;
+/** A password may have a slash, unless it looks like a port. The bound keeps the time linear. */
+const URL_USER = /(?:[^\s/?]*@|[^\s/?:['"]*:(?!\d+[\\/?#'",])[^\s@]{0,512}@)?/;
+/** It ends at white space, unless the next word has a parameter. The group has the quotes and brackets at its end. */
+const URL_QUERY = /(?:[?#]\S*(?: +(?=\S*&[\w.%[\]-]+=)\S+)*(?<=(['")\]}>]['")\]}>,.:;]*|)))?/;
+const URLS = new RegExp(`${URL_START.source}${URL_USER.source}([^\\s?#'"]*)${URL_QUERY.source}`, 'g');
 
-/** Removes the user, password and query from each URL in the text of an error. */
+/** Removes the user, password, query and fragment from each URL in the text of an error. */
 export function withoutCredentials(text: string): string {
-  return text.replace(URLS, '$1$2');
+  return text.replace(URLS, '$1$2$3');
 }
 
 /** A one-line description. A failed connection to a host with several addresses has a code but no message. */

@@ -4,6 +4,12 @@ import { isNumericText, parseDuration, type Duration } from './durations.js';
 const isNumber = (value: unknown) => typeof value === 'number';
 const DURATION = 'or text such as "5m"';
 
+/** False for an object whose content is not in its properties, such as a `Map`, or a promise that lacks its `await`. */
+export function isRecord(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null || Symbol.iterator in value || value instanceof Date) return false;
+  return typeof (value as { then?: unknown }).then !== 'function';
+}
+
 /** Each kind of value, with its description and its test. */
 const KINDS = {
   boolean: ['true or false', (value) => typeof value === 'boolean'],
@@ -12,7 +18,7 @@ const KINDS = {
   ms: [`a number of milliseconds, ${DURATION}`, isNumber],
   msPair: ['an array of two durations', (value) => Array.isArray(value) && value.length === 2],
   number: ['a number', isNumber],
-  object: ['an object', (value) => typeof value === 'object' && !Array.isArray(value)],
+  object: ['an object', isRecord],
   seconds: [`a number of seconds, ${DURATION}`, isNumber],
   string: ['a string', (value) => typeof value === 'string'],
   token: ['a string or a function', (value) => typeof value === 'string' || typeof value === 'function'],
@@ -92,7 +98,7 @@ export function checkOptions<Options extends object | undefined>(
   table: AnyTable,
 ): Checked<Options> {
   let checked = options as Record<string, unknown>;
-  if (options !== undefined && typeof options !== 'object') {
+  if (options != null && !isRecord(options)) {
     throw new TypeError(`the options of ${subject} must be an object, not ${typeName(options)}`);
   }
   for (const name in checked) {
@@ -107,6 +113,23 @@ export function checkOptions<Options extends object | undefined>(
     }
   }
   return checked as Checked<Options>;
+}
+
+/** Makes each of these methods fail for more than so many arguments. `purge({ dryRun: true })` must not purge. */
+export function limitArguments<Methods>(
+  prototype: Methods,
+  limits: { [Name in Exclude<keyof Methods, 'toString'>]?: number },
+): void {
+  const methods = prototype as Record<string, (...args: unknown[]) => unknown>;
+  for (const [name, limit] of Object.entries(limits as Record<string, number>)) {
+    const method = methods[name]!;
+    methods[name] = function (this: unknown, ...args) {
+      if (args.findLastIndex((each) => each !== undefined) < limit) return method.apply(this, args);
+      const error = new TypeError(`${name} takes ${['no arguments', 'one argument'][limit] ?? `${limit} arguments`}`);
+      if (method.constructor.name === 'AsyncFunction') return Promise.reject(error);
+      throw error;
+    };
+  }
 }
 
 /** Checks a duration that is an argument of its own. */
@@ -129,7 +152,10 @@ function convert(subject: string, value: unknown, kind: Kind): unknown {
 
 function typeName(value: unknown): string {
   if (value == null) return String(value);
-  if (typeof value === 'object') return Array.isArray(value) ? 'this array' : 'an object';
+  if (typeof value === 'object') {
+    if (isRecord(value)) return 'an object';
+    return Array.isArray(value) ? 'this array' : `an instance of ${value.constructor?.name}`;
+  }
   return typeof value === 'string' ? 'this string' : `a ${typeof value}`;
 }
 

@@ -1,6 +1,7 @@
 // Rejects the values that their reader would not receive as they were sent. A value that JSON cannot hold at all, such
 // as a bigint, passes, and `JSON.stringify` rejects it.
 import { BrokerError } from './errors.js';
+import { isRecord } from './options.js';
 
 /** The broker's limit. */
 const MAX_DEPTH = 512;
@@ -10,6 +11,7 @@ const MAX_DEPTH = 512;
  * `content`, functions may also be dropped, and `undefined` may become `null`.
  */
 type Fidelity = 'exact' | 'schema' | 'content';
+type Members = Record<string, unknown>;
 
 /** Throws a `TypeError` for the first change. It never names a value. */
 export function requireUnchanged(subject: string, value: unknown, fidelity: Fidelity = 'exact'): void {
@@ -19,12 +21,33 @@ export function requireUnchanged(subject: string, value: unknown, fidelity: Fide
 
 /** The arguments themselves may be an object of any class, such as the row of an ORM. */
 export function checkArguments(task: string, given: Record<string, unknown>, hasSchema: boolean): void {
-  if (Symbol.iterator in given) throw new TypeError(`the arguments of task ${task} must be a plain object`);
-  const args = (convertsItself(given) ? given.toJSON() : given) as Record<string, unknown>;
+  if (!isRecord(given)) throw new TypeError(`the arguments of task ${task} must be a plain object`);
+  const args = membersOf(given);
   for (const name of Object.keys(args)) {
     const change = changeOf(args[name], hasSchema ? 'schema' : 'exact', 1);
     if (change) throw new TypeError(`in the argument ${name} of task ${task}, ${change}`);
   }
+}
+
+/** Throws for an argument, such as a `Date`, that the schema has left as the JSON which it got in `input`. */
+export function checkRestored(task: string, given: object, input: unknown, output: unknown): void {
+  const visit = (sent: unknown, json: unknown, received: unknown, argument?: string): void => {
+    if (typeof sent !== 'object' || sent === null || received === undefined) return;
+    // A schema may convert its input in place.
+    if (argument !== undefined && received === json && !changeOf(received, 'exact', 1)) {
+      const change = changeOf(sent, 'exact', 1);
+      if (change) throw new TypeError(`in the argument ${argument} of task ${task}, ${change}`);
+    } else if (typeof json === 'object' && typeof received === 'object') {
+      for (const [key, each] of Object.entries(membersOf(sent) ?? {})) {
+        visit(each, (json as Members)?.[key], (received as Members)?.[key], argument ?? key);
+      }
+    }
+  };
+  visit(given, input, output);
+}
+
+function membersOf(value: object): Members {
+  return (convertsItself(value) ? value.toJSON() : value) as Members;
 }
 
 function changeOf(value: unknown, fidelity: Fidelity, depth: number): string | undefined {
@@ -41,7 +64,8 @@ function changeOf(value: unknown, fidelity: Fidelity, depth: number): string | u
   if (convertsItself(value) || (!isArray && hasMethods(value))) {
     const subject = `a value of type ${value.constructor?.name}`;
     if (hidesContent(value)) return `${subject} would not survive JSON; convert it`;
-    if (fidelity === 'exact') return `${subject} would arrive as plain JSON; convert it, or give a task a schema`;
+    if (fidelity === 'exact')
+      return `${subject} would arrive as plain JSON; convert it, or give a task a schema that restores it`;
     if (convertsItself(value)) return changeOf(value.toJSON(), fidelity, depth + 1);
   }
   for (const each of isArray ? (value as unknown[]) : Object.values(value)) {

@@ -1,7 +1,7 @@
 // The position and the state of a consumer group.
 import { toTime, type Time } from '../base/durations.js';
 import { checkInteger } from '../base/errors.js';
-import { checkOptions } from '../base/options.js';
+import { checkOptions, limitArguments } from '../base/options.js';
 import { toName } from '../protocol/message.js';
 
 /** `'all'` is the oldest stored message, `'new'` the next one to arrive, and a time the first at or after it. */
@@ -52,6 +52,10 @@ export function timeOf(name: string, position: Position): Date | undefined {
 
 /** Controls one consumer group of a queue. `app.queues(name).group(name)` returns it. */
 export class Group {
+  static {
+    limitArguments(this.prototype, { retryFailed: 1, clearFailed: 0, seek: 1, seekPartition: 1 });
+  }
+
   readonly #backend: () => GroupBackend;
 
   /** @internal */
@@ -100,6 +104,7 @@ export class Group {
    */
   async seekPartition(to: { partition: string | number; offset: number }): Promise<number> {
     if (typeof to !== 'object') throw new TypeError('seekPartition takes an object with partition and offset');
+    checkOptions('seekPartition', to, { partition: 'other', offset: 'other' });
     const partition = toName('partition', to.partition);
     if (partition === '') throw new RangeError('partition must not be empty');
     checkInteger('offset', to.offset, 0, Number.MAX_SAFE_INTEGER);

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { toTime, type Duration, type Time } from '../base/durations.js';
 import { checkInteger, checkRange, JobFailedError, JobNotFoundError, WaitTimeoutError } from '../base/errors.js';
-import { checkOptions, type Table } from '../base/options.js';
+import { checkOptions, limitArguments, type Table } from '../base/options.js';
 import { requireUnchanged } from '../base/round-trip.js';
 import { MAX_TIMER_MS, now, pause } from '../base/time.js';
 import { currentJob } from '../jobs/current-job.js';
@@ -90,6 +90,10 @@ const SEND: Table<SendOptions> = { id: 'string', start: 'object' };
 
 /** A tracked job. Its methods throw a `JobNotFoundError` if the broker does not know the job. */
 export class JobHandle<Result = unknown> {
+  static {
+    limitArguments(this.prototype, { cancel: 0, retry: 1, reschedule: 1, signal: 2, send: 3 });
+  }
+
   /** Whether the job existed already, possibly from a resend. */
   readonly duplicate: boolean;
   readonly #producer: Producer;
@@ -169,7 +173,7 @@ export class JobHandle<Result = unknown> {
    * Cancels an unfinished job. A dead one stays dead, and bulk retries skip it.
    * Waits for a staged job to reach its queue.
    */
-  cancel(): Promise<JobStatus<Result>> {
+  async cancel(): Promise<JobStatus<Result>> {
     return this.#change('cancel');
   }
 

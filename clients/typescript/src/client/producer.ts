@@ -132,7 +132,7 @@ export class Producer {
 
   /** The broker would create a missing queue without the options of its tasks. */
   async prepareQueue(queue: string, isEncrypted?: () => Promise<boolean>): Promise<void> {
-    if (this.interceptor || this.#checks.isCreated(queue)) return;
+    if (this.interceptor || this.#checks.isReady(queue)) return;
     await this.createQueue(queue, this.requestOptions(), await isEncrypted?.());
   }
 

@@ -8,6 +8,8 @@ import { isCumulative, type BrokerQueueOptions, type Queues } from '../protocol/
 
 /** How long a check that may be left out does not ask a broker that was down. A guess. */
 const OUTAGE_PAUSE_MS = 30_000;
+/** How long a queue that is declared as encrypted is trusted to be so. An operator may switch encryption off. */
+const ENCRYPTION_TRUST_MS = 30_000;
 
 export class QueueChecks {
   readonly #queues: Queues;
@@ -15,7 +17,8 @@ export class QueueChecks {
   readonly #log: Logger;
   readonly #warn: Warn;
   readonly #nextAttempts = new Map<string, number>();
-  readonly #created = new Set<string>();
+  /** When each queue that has been created needs its next check. */
+  readonly #nextChecks = new Map<string, number>();
   /** The task queues that were cumulative when they were last read. */
   readonly #cumulative = new Set<string>();
   readonly #targets = new Set<string>();
@@ -27,15 +30,26 @@ export class QueueChecks {
     this.#warn = warnOnce(log);
   }
 
-  isCreated(queue: string): boolean {
-    return this.#created.has(queue);
+  isReady(queue: string): boolean {
+    const next = this.#nextChecks.get(queue);
+    return next === Infinity || (next !== undefined && now() < next);
   }
 
   /** Creates a declared queue before its first message, which would otherwise create an ordered queue. */
   async create(queue: string, request: RequestOptions, encrypted = false): Promise<void> {
-    const declaration = this.isCreated(queue) ? undefined : this.#registry.declarationOf(queue);
+    const declaration = this.isReady(queue) ? undefined : this.#registry.declarationOf(queue);
     if (!declaration) return;
-    let isEncrypted;
+    const wantsEncryption = declaration.options?.encryptionEnabled;
+    const isEncrypted = this.#nextChecks.has(queue)
+      ? await this.#queues.isEncrypted(queue, request)
+      : await this.#declare(queue, request, encrypted);
+    if (!isEncrypted) await this.#checkPlaintext(queue, wantsEncryption, request);
+    this.#nextChecks.set(queue, wantsEncryption ? now() + ENCRYPTION_TRUST_MS : Infinity);
+  }
+
+  /** Returns whether the queue is encrypted. */
+  async #declare(queue: string, request: RequestOptions, encrypted: boolean): Promise<boolean | undefined> {
+    const declaration = this.#registry.declarationOf(queue)!;
     try {
       // Only a worker changes an existing queue, so that a producer with older code does not undo a deploy.
       const defaults: BrokerQueueOptions = {
@@ -54,15 +68,13 @@ export class QueueChecks {
       }
       // A job may be cancelled before the first worker has started.
       if (this.#registry.hasHooks(queue)) await this.#queues.subscribe(queue, request);
-      isEncrypted = settings.encryptionEnabled;
+      return settings.encryptionEnabled;
     } catch (error) {
       // A write-only token may push, but may not read or create a queue.
       if (!hasStatus(error, 403)) throw error;
       this.#log.info(`cannot check that queue ${queue} exists: ${describe(error)}`);
-      isEncrypted = await this.#queues.isEncrypted(queue, request);
+      return this.#queues.isEncrypted(queue, request);
     }
-    if (!isEncrypted) await this.#checkPlaintext(queue, declaration.options?.encryptionEnabled, request);
-    this.#created.add(queue);
   }
 
   tryToCreate(queue: string): Promise<void> {

@@ -1,5 +1,5 @@
 import { checkInteger } from '../base/errors.js';
-import { checkOptions, type Table } from '../base/options.js';
+import { checkOptions, limitArguments, type Table } from '../base/options.js';
 import { checkName } from '../protocol/message.js';
 import type { QueueCounts } from '../protocol/status.js';
 import { Group } from './group.js';
@@ -33,6 +33,18 @@ const REMOVE: Table<RemoveOptions> = { ...SEARCH, unfinished: 'boolean', dryRun:
  * does not exist, the methods throw a `BrokerError` with status 404.
  */
 export class Queue {
+  static {
+    limitArguments(this.prototype, {
+      pause: 0,
+      resume: 0,
+      purge: 0,
+      removeWaiting: 0,
+      removeMatching: 1,
+      retryFailed: 1,
+      clearFailed: 1,
+    });
+  }
+
   readonly #app: Internals;
 
   /** @internal */

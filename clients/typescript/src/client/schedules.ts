@@ -1,5 +1,6 @@
 // The schedules that a program sets while it runs. No deploy removes them.
 import { checkInteger } from '../base/errors.js';
+import { limitArguments } from '../base/options.js';
 import { checkName } from '../protocol/message.js';
 import { toOperation, type Schedule, type ScheduleOptions } from '../protocol/schedules.js';
 import type { Producer } from './producer.js';
@@ -27,6 +28,10 @@ type Payload = Pick<StoredSchedule, 'args'>;
 
 /** The value of `Task.schedules`. A name belongs to its task. */
 export class Schedules<Args> {
+  static {
+    limitArguments(this.prototype, { set: 3, remove: 1, run: 1 });
+  }
+
   readonly #producer: Producer;
   readonly #queue: string;
   readonly #prefix: string;

@@ -3,8 +3,8 @@ import { convert, type Schema } from '../base/arguments.js';
 import { toTime, type Duration, type Time } from '../base/durations.js';
 import { ErrorClasses, type ErrorClass } from '../base/error-names.js';
 import { checkRange, StepOverrunError } from '../base/errors.js';
-import { checkOptions, type Checked, type Table } from '../base/options.js';
-import { checkArguments } from '../base/round-trip.js';
+import { checkOptions, limitArguments, type Checked, type Table } from '../base/options.js';
+import { checkArguments, checkRestored, requireUnchanged } from '../base/round-trip.js';
 import type { Attempt } from '../jobs/attempt.js';
 import {
   BATCH,
@@ -127,6 +127,10 @@ const ENQUEUE: Table<EnqueueOptions> = {
  * the handler gets for `Args`. `Result` is what `job.invoke` returns for a task that is not tracked.
  */
 export class Task<Args extends object, Enqueued = Receipt, Received = unknown, Result = unknown> {
+  static {
+    limitArguments(this.prototype, { enqueue: 2, call: 2, schedule: 2 });
+  }
+
   readonly queue: string;
   readonly #options: Checked<TaskOptionsWithSchema>;
   readonly #registry: Registry;
@@ -236,6 +240,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
   #toSchedule(args: Args, given: ScheduleOptions): Schedule {
     const options = checkOptions(`the schedule of task ${this.name}`, given, SCHEDULE);
     checkPriority(options.priority);
+    requireUnchanged('the headers', options.headers);
     if (options.jobId !== undefined) checkJobId(options.jobId);
     const wrapped = this.#wrap(args, { queue: options.queue, partition: options.partition });
     const { name = this.name, expiresInMs } = options;
@@ -267,8 +272,11 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     }
     checkArguments(name, args, schema !== undefined);
     const json = schema && JSON.stringify(args);
-    const output = json && convert(name, schema, JSON.parse(json));
-    const checked = output instanceof Promise ? output : undefined;
+    const input: unknown = json && JSON.parse(json);
+    const output = json && convert(name, schema, input);
+    const check = (received: unknown) => checkRestored(name, args, input, received);
+    const checked = output instanceof Promise ? output.then(check) : undefined;
+    if (json && !checked) check(output);
     checked?.catch(() => undefined); // a schedule awaits it only when a worker starts
     const payload: Envelope = { task: name, args: json ? (JSON.parse(json) as Envelope['args']) : args };
     const expiresAt = expiryOf(options);

@@ -298,6 +298,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     if ((this.emitted ??= []).length >= MAX_EMITTED)
       throw new RangeError(`a job can emit at most ${MAX_EMITTED} messages`);
     requireUnchanged(`a message for queue ${queue}`, payload);
+    requireUnchanged('the headers', headers);
     // The headers and the payload are copied now, because the handler may change them afterwards.
     const options = { partition, headers: { ...headers } };
     this.emitted.push({ queue, payload: JSON.stringify(payload ?? null), options });

@@ -163,7 +163,7 @@ export function encode(
   } = options;
   checkRange('delayMs', delayMs, 0, Number.MAX_SAFE_INTEGER);
   checkPriority(priority);
-  requireUnchanged('the headers', headers, 'content');
+  requireUnchanged('the headers', headers);
   if (jobId !== undefined) checkJobId(jobId);
   // A delay would grow by the time that the message takes to reach the broker.
   const deliverAt =
