@@ -161,6 +161,7 @@ export default function () {
       ['postgres://u:a/SECRET@h/db', 'postgres://h/db'],
       [String.raw`"https:\/\/u:SECRET@h\/x?k=SECRET"`, String.raw`"https:\/\/h\/x"`],
       ['http://h/x#token=SECRET', 'http://h/x'],
+      [`http://h/o'b?k=SECRET`, `http://h/o'b`],
       ['http://h:80/@scope/x and http://[::1]:80/a@b'],
     ]) {
       await task.enqueue({ text });
@@ -170,8 +171,9 @@ export default function () {
   });
 
   it('notices that the encryption of a queue has been switched off', async (t) => {
+    const statuses = [503]; // an outage, which must not stop the push
     const proxy = await createProxy(t, ({ url, route, body }, response) => {
-      if (url.endsWith('/encryption')) return response.end('{"encrypted":false}');
+      if (url.endsWith('/encryption')) return response.writeHead(statuses.pop() ?? 200).end('{"encrypted":false}');
       return (
         route === 'configure' &&
         body.includes('encryptionEnabled') &&
@@ -184,14 +186,14 @@ export default function () {
       let time = 0;
       performance.now = () => time;
       (async () => {
-        for (time of [0, 29_000, 31_000, 32_000]) {
+        for (time of [0, 29_000, 31_000, 62_000, 63_000]) {
           for (const queue of queues) console.log(await app.push(queue, 1).then(() => 'ok', (error) => error.constructor.name));
         }
       })()`;
     const options = { cwd: new URL('.', import.meta.url), env: { QUEEN_URL: proxy.url } };
     const { stdout } = await promisify(execFile)(process.execPath, ['-e', program], options);
-    assert.equal(stdout.replaceAll('\n', ' '), 'ok ok ok ok EncryptionError ok EncryptionError ok ');
-    assert.equal(proxy.requests.filter(({ url }) => url.endsWith('/encryption')).length, 2);
+    assert.equal(stdout.replaceAll('\n', ' '), 'ok ok ok ok ok ok EncryptionError ok EncryptionError ok ');
+    assert.equal(proxy.requests.filter(({ url }) => url.endsWith('/encryption')).length, 3);
   });
 
   it('accepts plain data of any realm or class, and what a schema can restore', async (t) => {

@@ -300,7 +300,7 @@ const URL_START = /((?<!file):\\*\/\\*\/|url: (?=\/))/;
 const URL_USER = /(?:[^\s/?]*@|[^\s/?:['"]*:(?!\d+[\\/?#'",])[^\s@]{0,512}@)?/;
 /** It ends at white space, unless the next word has a parameter. The group has the quotes and brackets at its end. */
 const URL_QUERY = /(?:[?#]\S*(?: +(?=\S*&[\w.%[\]-]+=)\S+)*(?<=(['")\]}>]['")\]}>,.:;]*|)))?/;
-const URLS = new RegExp(`${URL_START.source}${URL_USER.source}([^\\s?#'"]*)${URL_QUERY.source}`, 'g');
+const URLS = new RegExp(`${URL_START.source}${URL_USER.source}((?:[^\\s?#'"]|'\\w)*)${URL_QUERY.source}`, 'g');
 
 /** Removes the user, password, query and fragment from each URL in the text of an error. */
 export function withoutCredentials(text: string): string {

@@ -1,5 +1,5 @@
 // Prepares a queue for this process's messages, and finds out if it would not protect them.
-import { describe, EncryptionError, hasStatus, isUnreachable, QueenError } from '../base/errors.js';
+import { describe, EncryptionError, hasStatus, isUnreachable, QueenError, UnavailableError } from '../base/errors.js';
 import { warnOnce, type Logger, type Warn } from '../base/logger.js';
 import { now } from '../base/time.js';
 import type { Registry } from '../jobs/registry.js';
@@ -41,10 +41,20 @@ export class QueueChecks {
     if (!declaration) return;
     const wantsEncryption = declaration.options?.encryptionEnabled;
     const isEncrypted = this.#nextChecks.has(queue)
-      ? await this.#queues.isEncrypted(queue, request)
+      ? await this.#isStillEncrypted(queue)
       : await this.#declare(queue, request, encrypted);
     if (!isEncrypted) await this.#checkPlaintext(queue, wantsEncryption, request);
     this.#nextChecks.set(queue, wantsEncryption ? now() + ENCRYPTION_TRUST_MS : Infinity);
+  }
+
+  /** An outage must not stop a push, which the broker's spool may take. */
+  async #isStillEncrypted(queue: string): Promise<boolean> {
+    try {
+      return await this.#queues.isEncrypted(queue, { deadline: now() });
+    } catch (error) {
+      if (error instanceof UnavailableError) return true;
+      throw error;
+    }
   }
 
   /** Returns whether the queue is encrypted. */

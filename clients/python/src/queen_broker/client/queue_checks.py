@@ -35,7 +35,7 @@ class QueueChecks:
         if self.is_ready(queue):
             return
         declared, until = self._registry.queues[queue], monotonic() + _ENCRYPTION_CHECK
-        if queue in self._encrypted_until and await self._is_encrypted(queue, deadline):
+        if queue in self._encrypted_until and await self._is_still_encrypted(queue):
             self._encrypted_until[queue] = until
             return
         try:
@@ -122,6 +122,13 @@ class QueueChecks:
                 raise
             self._next_attempts[action] = monotonic() + _OUTAGE_PAUSE
             log.warning("cannot %s: %s", action, error)
+
+    async def _is_still_encrypted(self, queue: str) -> bool:
+        """An outage must not stop a push, which the broker's spool may take."""
+        try:
+            return await self._is_encrypted(queue, monotonic())
+        except UnavailableError:
+            return True
 
     async def _is_encrypted(self, queue: str, deadline: float) -> bool:
         response = await self._transport().request(f"{queue_path(queue)}/encryption",
