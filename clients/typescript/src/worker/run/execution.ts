@@ -72,7 +72,11 @@ function callHandler(
     if (job.steps) void job.steps.finish(ending, error).then((outcome) => done(outcome, error));
     else done(ending, error);
   };
+  // A task without middleware is called directly, and `fail` and `succeed` do the work of `callWatched`. Its promise
+  // would add a twentieth to the time of an empty job.
+  const isDirect = aroundRun.isEmpty && !workflow;
   const fail = (error: unknown) => {
+    if (isDirect && !job.hasEnded && !isPostpone(error)) interruptIfTold(job);
     job.hasEnded = true;
     // A handler that stops because it is interrupted has not failed.
     end(job.interruption ? RELEASED : failureOf(job, handler, error), error);
@@ -87,6 +91,7 @@ function callHandler(
   // if `start` calls the handler without `run`, and `succeed` then tests the result itself.
   let hasUnusedGenerator: boolean | undefined;
   const succeed = (result: unknown) => {
+    if (isDirect && interruptIfTold(job)) return fail(job.attemptSignal.reason);
     if (hasUnusedGenerator ?? isGeneratorObject(result)) return fail(new TypeError(neverRan('the handler')));
     job.hasEnded = true;
     if (!job.emitted && !job.batch) return end(complete(result));
@@ -112,9 +117,9 @@ function callHandler(
       return undefined;
     }
   };
-  // `aroundRun` is the middleware. A task without any is called directly.
+  // `aroundRun` is the middleware.
   const start = () => {
-    if (aroundRun.isEmpty) return workflow ? run() : call();
+    if (aroundRun.isEmpty) return isDirect ? handler.run(job) : run();
     return isBystander.run(true, () => aroundRun.call(job, () => isBystander.run(false, run)));
   };
   try {
