@@ -42,7 +42,8 @@ class Postponing(Scenario):
         self.events.wait("start")
         job = eventually(lambda: (job := self.broker.job(self.queue, "a"))["runAt"] and job)
         self.assertEqual((job["attempts"], job["lastError"]), (0, None))
-        self.assertEqual(self.broker.sql(f"select '{job['runAt']}' > now() + interval '29 days'"), "t")
+        is_far = self.broker.sql(f"select '{job['runAt']}' > now() + interval '29 days'")
+        self.assertEqual(is_far, "t")
 
 
 CHILDREN = {"python": """

@@ -52,7 +52,8 @@ class StreamScenario(Scenario):
             "update queen.log_consumers set lease_expires_at = now() "
             f"where lease_expires_at > now() and {own}")
         for action in "pause", "resume":  # the hot list would wait for the old deadlines
-            self.broker.call(f"resources/queues/{quote(self.queue, safe='')}/{action}", method="POST")
+            self.broker.call(f"resources/queues/{quote(self.queue, safe='')}/{action}",
+                             method="POST")
 
     def dead(self):
         return {each["data"]["n"]: each for each in self.broker.dead_letters(self.queue)}
