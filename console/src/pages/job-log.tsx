@@ -10,7 +10,7 @@ function Hint() {
     <p class="empty">
       No log is stored. Workers store one with <code>store_logs</code>, <code>storeLogs</code> or{' '}
       <code>--store-logs</code>. It has only what a job logs through a <code>JobLogHandler</code>, <code>console</code>{' '}
-      or pino with <code>storePinoLine</code>, and nothing from <code>print</code>, winston or a thread pool.
+      or pino with <code>storePinoLine</code>, and nothing from <code>print</code>, loguru, winston or a thread pool.
     </p>
   );
 }
