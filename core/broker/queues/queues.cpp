@@ -44,11 +44,6 @@ const Query<Configured(Tenant, Text queue, Text owner)> kWithdrawDeclaration{
                             "queen.resumed_groups_v1($1, $2)" QUEEN_REPLICATED};
 const Query<Json(Tenant, Text queue)> kQueueOptions{"queue_options",
                                                     "select queen.queue_options_v1($1, $2)", kRead};
-const Query<bool(Tenant, Text queue)> kIsEncrypted{
-    "is_encrypted",
-    "select exists (select from queen.queues where tenant_id = $1 and name = $2 "
-    "and encryption_enabled)",
-    kRead};
 const Query<bool(Tenant, Text queue)> kDeleteQueue{
     "delete_queue",
     "select queen.delete_queue_v1($1, $2)" QUEEN_REPLICATED,
@@ -183,7 +178,9 @@ Task<Result<bool>> delete_queue(Engine& engine, std::string_view tenant, std::st
 }
 
 Task<Result<bool>> is_encrypted(Engine& engine, std::string_view tenant, std::string_view queue) {
-    return engine.database.run(kIsEncrypted(tenant, queue).owned_by(tenant));
+    const std::vector<std::string> queues{std::string(queue)};
+    QUEEN_TRY(const auto& encrypted, engine.encryption.look_up(engine.database, tenant, queues));
+    co_return encrypted.at(0);
 }
 
 Task<Report> read_queue_options(Engine& engine, std::string_view tenant, std::string_view queue) {
