@@ -626,6 +626,26 @@ CREATE TYPE step_record AS (
     remaining_ms bigint
 );
 
+CREATE TYPE step_record_v2 AS (
+    name text,
+    kind text,
+    parent text,
+    seq integer,
+    value bytea,
+    encrypted boolean,
+    bytes integer,
+    started_at timestamp with time zone,
+    at timestamp with time zone,
+    attempts integer,
+    signal text,
+    signals text[],
+    deadline timestamp with time zone,
+    remaining_ms bigint,
+    types text,
+    owned boolean,
+    requires_all boolean
+);
+
 CREATE TYPE step_request AS (
     partition_id uuid,
     "offset" bigint,
@@ -643,6 +663,28 @@ CREATE TYPE step_request AS (
     waits step_wait[],
     message_id uuid,                            -- to suspend, like the next field
     producer text
+);
+
+CREATE TYPE step_request_v2 AS (
+    partition_id uuid,
+    "offset" bigint,
+    lease text,
+    kind text,                                  -- functions/workflows/write.sql lists them
+    name text,
+    parent text,
+    value bytea,                                -- to suspend, the payload of the job's message as it is stored
+    encrypted boolean,
+    bytes integer,
+    duration_ms bigint,
+    attempts integer,
+    renews boolean,
+    wait_ms bigint,
+    waits step_wait[],
+    message_id uuid,                            -- to suspend, like the next two fields
+    producer text,
+    priority integer,                           -- the least with which the job resumes
+    types text,
+    requires_all boolean
 );
 
 CREATE TYPE step_wait AS (
@@ -1092,6 +1134,7 @@ CREATE TABLE job_children (
     error text,
     result bytea,
     encrypted boolean,
+    ended_at timestamp with time zone,          -- When its outcome was recorded
     PRIMARY KEY (run_id, step, n)
 ) WITH (vacuum_truncate=false);
 CREATE INDEX job_children_unfinished ON queen.job_children USING btree (run_id, step, n) WHERE (outcome IS NULL);
@@ -1140,6 +1183,8 @@ CREATE TABLE job_steps (
     has_won boolean,                            -- Of a discarded list: its parked children start, and are not deleted
     woke_at timestamp with time zone,           -- When the job last woke with a message for this receive, so that its waits were left to its worker
     passed_over boolean,                        -- Whether an await has left this receive out since that wake
+    types text,                                 -- Of a step: a JSON object with the types that its value has lost
+    requires_all boolean,                       -- Of a join: it raises an error unless every child has completed
     PRIMARY KEY (run_id, name)
 ) WITH (vacuum_truncate=false);
 CREATE INDEX job_steps_retried ON queen.job_steps USING btree (deadline) WHERE ((attempts IS NOT NULL) AND (deadline IS NOT NULL));

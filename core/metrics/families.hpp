@@ -161,7 +161,7 @@ inline constexpr Family kGroupLosses{"queen_group_lost_messages_total", Kind::co
 inline constexpr Family kQueueCondition{"queen_queue_condition", Kind::gauge,
     "queue reason tenant? task? level?",
     "1 while messages of the queue wait, are rejected or are lost for this reason. The default "
-    "tenant has no label, and `task` names a crashing, unknown, stalled, dying or slower task. At most "
+    "tenant has no label, and `task` names the task, if the reason concerns one. At most "
     "2,000 series; critical ones come first. `level` is present if it is not the "
     "reason's usual one."};
 inline constexpr Family kSuspendedJobs{"queen_suspended_jobs", Kind::gauge, "queue task kind",

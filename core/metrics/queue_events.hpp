@@ -19,6 +19,7 @@ struct QueueEvent {
         corrupt,
         dropped,
         unknown_task,
+        code_error,
         weights_ignored,
         source_paused,
         source_error,
@@ -28,7 +29,7 @@ struct QueueEvent {
 
     std::string tenant, queue;
     Kind kind;
-    std::string group{}; ///< or the unknown task or the source; empty: the whole queue
+    std::string group{}; ///< or the task or the source; empty: the whole queue
     /// The source's error, its name if it has throttled the group, or the reason for a stop.
     /// Events that differ only in it count as one.
     std::string error{};

@@ -179,6 +179,16 @@ groups:
             Deploy a worker that has the task, or give a renamed task an alias.
             Run `queenctl workers list{{ with $labels.tenant }} --tenant {{ . }}{{ end }}` to see the workers.
 
+      - alert: QueenTaskNeedsCorrection
+        expr: max by (job, tenant, queue, task) (max_over_time(queen_queue_condition{reason="code_error"}[2m]))
+        labels: {severity: warning}
+        annotations:
+          summary: Jobs of the task {{ $labels.task }} in {{ $labels.queue }} are postponed until its code is corrected.
+          description: >-
+            Their error names the correction.
+            Run `queenctl jobs list --error-type CodeError{{ with $labels.tenant }} --tenant {{ . }}{{ end }}
+            {{ if match "^-" $labels.queue }}-- {{ end }}'{{ reReplaceAll "'" "'\\''" $labels.queue }}'`.
+
       - alert: QueenTaskCrashing
         expr: max by (job, tenant, queue, task) (max_over_time(queen_queue_condition{reason="crashing"}[2m]))
         for: 5m

@@ -16,7 +16,8 @@ TENANT = str(uuid.uuid4())
 RAISED_BY = {
     "QueenQueueStalled": "no_worker", "QueenTaskStalled": "stalled", "QueenQueueFallingBehind": "falling_behind",
     "QueenQueueNeedsOperator": "paused", "QueenJobsFailing": "failing", "QueenTaskUnknown": "unknown_task",
-    "QueenTaskCrashing": "crashing", "QueenQueueLosingMessages": "dropped", "QueenQueueUnreadable": "corrupt"}
+    "QueenTaskCrashing": "crashing", "QueenQueueLosingMessages": "dropped", "QueenQueueUnreadable": "corrupt",
+    "QueenTaskNeedsCorrection": "code_error"}
 
 
 def setUpModule() -> None:
@@ -58,7 +59,7 @@ class Alerts(Case):
         for tenant, name in [*(("", name) for name in NAMES), (TENANT, "-of a tenant")]:
             user, task = broker.using(tenant=tenant), uuid.uuid4().hex
             fail_a_job(user, name, task)
-            expected = {"why": "dead_letters", "failures": task, "workers": "(?i)no worker"}
+            expected = {"why": "dead_letters", "failures": task, "workers": "(?i)no worker", "jobs": "(?i)no job"}
             for command in set(rendered_commands(name, tenant).values()):
                 with self.subTest(command):
                     result = paste(command, user)

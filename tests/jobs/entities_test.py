@@ -46,7 +46,7 @@ class EntityCase(Case):
         """Schema 12 gave a job its message when it woke, and such jobs may still be stored."""
         self.queue.await_state("waiting")
         broker.sql(f"update queen.jobs set last_waits = null where queue_id = {self.queue.id}; "
-                   "select queen._finish_waits(run_id, array['r'], now()) from queen.jobs "
+                   "select queen._finish_waits(run_id, array['r']) from queen.jobs "
                    f"where queue_id = {self.queue.id}")
         self.assertEqual(self.unread(), [])
 

@@ -104,6 +104,15 @@ class Conditions(Case):
         report(queue, tasks=["new"])
         self.assertEqual(alarms(queue), {})
 
+    def test_a_job_that_waits_for_a_correction_of_its_code(self):
+        queue = Queue(broker)
+        report(queue, tasks=["order"])
+        broker.ack(queue.start(), "postponed", delayMs=HOUR, taskName="order", errorType="CodeError",
+                   error="enqueue in a step")
+        self.assertEqual(alarms(queue), {"code_error": "order"})
+        [job] = broker.get(f"/jobs/{queue.name}?errorType=CodeError")["jobs"]
+        self.assertEqual(job["lastError"], "enqueue in a step")
+
     def test_an_untracked_task_whose_leases_keep_expiring(self):
         queue = Queue(broker, maxDeliveries=4)
         queue.push(None, taskName="kills")

@@ -88,8 +88,8 @@ class LateSaves(Case):
         message = queue.start()
         queue.cancel()
         self.assertEqual(broker.sql(
-            f"select status from queen.write_steps_v2(gen_random_uuid(), array[('{message['partitionId']}', 0, 'x', "
-            "'step', 's', null, '1', false, 1, 0, null, false, 0, '{}', null, null)::queen.step_request])"), "lost")
+            f"select status from queen.write_steps_v3(gen_random_uuid(), array[('{message['partitionId']}', 0, 'x', "
+            "'step', 's', null, '1', false, 1, 0, null, false, 0, '{}', null, null, null, null, false)::queen.step_request_v2])"), "lost")
         self.assertEqual(saved_names(queue), [])
 
     def test_an_expired_lease_saves_until_another_takes_the_job(self) -> None:
@@ -278,7 +278,7 @@ class Messages(Case):
         queue.signal("stop", 0)
         self.assertEqual(poll(queue.take(), {"name": "s", "signals": ["stop"]}), {"s": 0})
 
-    def test_a_reopened_receive_takes_a_message_that_came_while_the_job_waited_for_a_worker(self) -> None:
+    def test_a_reopened_receive_takes_a_message_that_came_before_its_new_deadline(self) -> None:
         queue = Queue(broker)
         passed = ("update queen.job_steps s set deadline = now() from queen.jobs j "
                   f"where s.name = 'r' and s.run_id = j.run_id and j.queue_id = {queue.id}")
@@ -290,8 +290,8 @@ class Messages(Case):
         broker.step(message, "fail", name="r")
         broker.ack(message, "dlq", error="timeout")
         retry(queue)
-        broker.sql(passed)
         send(queue, "t", 2)
+        broker.sql(passed)
         self.assertEqual(poll(queue.take(), receive("r", "t")), {"r": 2})
 
     def test_a_receive_takes_nothing_beside_an_earlier_winner(self) -> None:

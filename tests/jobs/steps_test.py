@@ -33,6 +33,16 @@ def stored_steps(run):
 
 
 class Saving(Case):
+    def test_a_step_keeps_the_types_of_its_first_write(self) -> None:
+        queue, types = Queue(broker, encryptionEnabled=True), {"key": [1], "Enum shop:Étape": [2]}
+        message = queue.start()
+        broker.step(message, "save", name="typed", value={"7": 1}, types=types)
+        broker.save(message, "plain")
+        self.assert_has(broker.step(message, "save", name="typed", value=2), status="exists", types=types)
+        self.assertEqual([each.get("types") for each in queue.listing()["steps"]], [types, None])
+        item = {**fence(message), "op": "save", "name": "invalid", "types": "tuple"}
+        self.assertEqual(broker.status("POST", "/steps", items=[item]), 400)
+
     def test_the_first_write_wins_and_progress_is_overwritten(self):
         for options in {}, ORDERED:
             queue = Queue(broker, **options)

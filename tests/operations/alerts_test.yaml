@@ -258,6 +258,8 @@ tests:
         values: 1x10
       - series: queen_queue_condition{job="queen", instance="a", tenant="acme", queue="mail", reason="failing"}
         values: 1x20
+      - series: queen_queue_condition{job="queen", instance="a", queue="orders", reason="code_error", task="order"}
+        values: 1x10
       - series: queen_task_failing{job="queen", instance="a", queue="mail", task="invoice"}
         values: 1x20
       - series: queen_group_lag_seconds{job="queen", instance="a", queue="mail", group="__QUEUE_MODE__"}
@@ -272,6 +274,13 @@ tests:
               description: >-
                 Deploy a worker that has the task, or give a renamed task an alias.
                 Run `queenctl workers list` to see the workers.
+      - eval_time: 1m
+        alertname: QueenTaskNeedsCorrection
+        exp_alerts:
+          - exp_labels: {job: queen, queue: orders, task: order, severity: warning}
+            exp_annotations:
+              summary: Jobs of the task order in orders are postponed until its code is corrected.
+              description: Their error names the correction. Run `queenctl jobs list --error-type CodeError 'orders'`.
       - eval_time: 5m
         alertname: QueenTaskCrashing
         exp_alerts:

@@ -52,7 +52,7 @@ async function refund({ args, state, steps }) {
   await hold(args.name);
   record('hook', args.name, state, steps.charge);
 }
-order.onFailure(refund);
+order.onFailure(refund, { compensates: false });
 doomed.onFailure(refund);
 
 async function execute(command, name, args) {

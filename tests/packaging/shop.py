@@ -75,7 +75,7 @@ def order(name: str, wait: str) -> None:
     job.step("ship", lambda: record("ship", name, receipt))
 
 
-@order.on_failure
+@order.on_failure(compensates=False)
 @doomed.on_failure
 def refund(job: FailedJob) -> None:
     record("hook start", job.args["name"])

@@ -196,8 +196,8 @@ protected:
         EXPECT_EQ(
             sql.one(
                 R"(select concat_ws(' ', status, case when status = 'exists' then convert_from(records[1].value, 'UTF8') end)
-                             from queen.write_steps_v2($1, array[($2, $3, $4, 'step', $5, null, convert_to($6, 'UTF8'), false, 0,
-                                                                  0, null, false, 0, '{}', null, null)::queen.step_request]))",
+                             from queen.write_steps_v3($1, array[($2, $3, $4, 'step', $5, null, convert_to($6, 'UTF8'), false, 0,
+                                                                  0, null, false, 0, '{}', null, null, null, null, false)::queen.step_request_v2]))",
                 {kTenant, pid(), static_cast<std::int64_t>(offset),
                  stale ? message.earlier_lease : message.lease, name, value}),
             expected);

@@ -151,7 +151,7 @@ CREATE VIEW operations (linear, call) AS VALUES
 
     (false, $$job_v2(tenant(), 'deep', 'j1')$$),
     (false, $$list_jobs_v2(tenant(), 'deep', NULL, NULL, 20, false)$$),
-    (false, $$job_steps_v3(tenant(), 'deep', 'j0', NULL)$$),
+    (false, $$job_steps_v4(tenant(), 'deep', 'j0', NULL)$$),
     (false, $$job_output_v1(tenant(), 'deep', 'j0', NULL)$$),
     (false, $$read_output_v1(tenant(), false, '{"(deep,j0,0)"}')$$),
     (false, $$job_children_v3(tenant(), 'deep', 'j0', 'rows', NULL, -1, 20, NULL)$$),

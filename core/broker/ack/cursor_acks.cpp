@@ -139,9 +139,12 @@ void AckTally::add(AckStatus status, bool accepted) {
 
 void AckTally::add_attempt(std::string_view group, const AckItem& item, bool dead_letter,
                            bool is_dropped) {
-    if (item.status == AckStatus::postponed && item.error_type == "UnknownTask" &&
-        !item.task.empty()) {
-        unknown_tasks.insert(item.task);
+    if (item.status == AckStatus::postponed && !item.task.empty()) {
+        if (item.error_type == "UnknownTask") {
+            postponed_tasks.emplace(item.task, metrics::QueueEvent::Kind::unknown_task);
+        } else if (item.error_type == "CodeError") {
+            postponed_tasks.emplace(item.task, metrics::QueueEvent::Kind::code_error);
+        }
     }
     const bool failed =
         item.status == AckStatus::failed || item.status == AckStatus::dlq || item.redriven;
@@ -200,9 +203,8 @@ void AckTally::record(metrics::Activity& activity, std::string_view tenant,
         activity.tasks.add(tenant, queue, tasks);
         activity.groups.add(tenant, queue, groups);
     }
-    for (const std::string_view task : unknown_tasks) {
-        activity.events.add({std::string(tenant), std::string(queue),
-                             metrics::QueueEvent::Kind::unknown_task, std::string(task)});
+    for (const auto& [task, kind] : postponed_tasks) {
+        activity.events.add({std::string(tenant), std::string(queue), kind, std::string(task)});
     }
     if (dropped > 0) {
         activity.events.add(

@@ -94,7 +94,8 @@ struct AckTally {
     std::uint64_t dropped = 0;
     /// Not among the queue's failures: a nack ends the lease of the ordered messages behind it.
     std::uint64_t rejected_releases = 0;
-    std::set<std::string_view> unknown_tasks;
+    /// The tasks whose jobs wait for other code, each with the reason.
+    std::set<std::pair<std::string_view, metrics::QueueEvent::Kind>> postponed_tasks;
     metrics::TaskBatch tasks, groups;
     std::int64_t completing_acks = 0; ///< since the last effect
 

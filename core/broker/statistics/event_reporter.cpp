@@ -19,7 +19,7 @@ struct EventText {
     std::string_view kind, warning{};
 };
 /// By QueueEvent::Kind.
-constexpr std::array<EventText, 12> kEventTexts{{
+constexpr std::array<EventText, 13> kEventTexts{{
     {"polled"},
     {"throttled"},
     {"rejected", "pushes were rejected because the queue has reached maxPending"},
@@ -27,6 +27,7 @@ constexpr std::array<EventText, 12> kEventTexts{{
     {"corrupt", "a pop found a damaged segment"},
     {"dropped", "messages were given up without a dead letter"},
     {"unknown_task"},
+    {"code_error"},
     {"weights_ignored"},
     {"source_paused"},
     {"source_error"},

@@ -41,7 +41,7 @@ const Query<CreatedRow(Tenant, StepArgument, std::optional<Uuid> list, std::int3
                        bool last, std::vector<SegmentArgument>, std::vector<TimerArgument>,
                        Names queues, Names ids)>
     kCreateChildren{"create_children",
-                    "select * from queen.create_children_v2($1, $2, $3, $4, $5, $6, $7, $8, "
+                    "select * from queen.create_children_v3($1, $2, $3, $4, $5, $6, $7, $8, "
                     "$9)" QUEEN_REPLICATED,
                     {.lane = Lane::push, .growth = Growth::data}};
 struct ChildRow {

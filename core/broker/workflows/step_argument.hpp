@@ -18,27 +18,37 @@ struct StepArgument {
     bool renews;
     std::optional<std::chrono::milliseconds> wait_ms;
     std::vector<StepWait> waits;
-    Uuid message_id{};
-    store::Text producer{};
-    QUEEN_SQL_ROW(step_request, partition_id, offset, lease, kind, name, parent, value, encrypted,
-                  bytes, duration_ms, attempts, renews, wait_ms, waits, message_id, producer)
+    Uuid message_id;
+    store::Text producer;
+    std::int32_t priority;
+    std::optional<std::string> types;
+    bool requires_all;
+    QUEEN_SQL_ROW(step_request_v2, partition_id, offset, lease, kind, name, parent, value,
+                  encrypted, bytes, duration_ms, attempts, renews, wait_ms, waits, message_id,
+                  producer, priority, types, requires_all)
 };
 
 inline StepArgument step_argument(const StepRequest& request) {
-    return {request.partition_id,
-            request.offset,
-            request.lease,
-            request.kind,
-            request.name,
-            request.parent,
-            request.value,
-            false,
-            static_cast<std::int32_t>(request.value.size()),
-            request.duration,
-            request.attempts,
-            request.renews,
-            request.wait,
-            request.waits};
+    const std::size_t bytes = request.value.size() + (request.types ? request.types->size() : 0);
+    return {.partition_id = request.partition_id,
+            .offset = request.offset,
+            .lease = request.lease,
+            .kind = request.kind,
+            .name = request.name,
+            .parent = request.parent,
+            .value = request.value,
+            .encrypted = false,
+            .bytes = static_cast<std::int32_t>(bytes),
+            .duration_ms = request.duration,
+            .attempts = request.attempts,
+            .renews = request.renews,
+            .wait_ms = request.wait,
+            .waits = request.waits,
+            .message_id = {},
+            .producer = {},
+            .priority = request.priority,
+            .types = request.types,
+            .requires_all = request.requires_all};
 }
 
 } // namespace queen::broker

@@ -50,7 +50,7 @@ struct Signalled {
 
 const Query<std::vector<StepRow>(Tenant, std::vector<StepArgument>)> kWriteSteps{
     "write_steps",
-    "select * from queen.write_steps_v2($1, $2)" QUEEN_REPLICATED,
+    "select * from queen.write_steps_v3($1, $2)" QUEEN_REPLICATED,
     {.lane = Lane::ack, .growth = Growth::dead_letters}};
 const Query<std::optional<TaskOfJob>(Uuid partition, Offset)> kTaskOfJob{
     "task_of_job", "select * from queen.task_of_job_v1($1, $2)", {.lane = Lane::ack}};
@@ -80,7 +80,7 @@ select bytes, j.waits_for, j.failed_step, f.fan_outs, j.holder_cancelled is true
        o.has_log is true, coalesce(o.saved_bytes, 0), r.record
 from queen.job_step_bytes_v1($1, $2, $3, $4) bytes
 left join queen.job_output_v1($1, $2, $3, $4) o on true
-left join lateral (select * from queen.job_steps_v3($1, $2, $3, $4) where bytes <= $5 offset 0) j on true
+left join lateral (select * from queen.job_steps_v4($1, $2, $3, $4) where bytes <= $5 offset 0) j on true
 left join lateral (select generate_subscripts(j.records, 1), unnest(j.records)) r (n, record) on true
 left join lateral (select j.fan_outs, j.forgotten, j.uncertain, j.timed_out
                    where coalesce(r.n, 1) = 1 offset 0) f on true

@@ -28,9 +28,12 @@ struct StepRequest {
     std::optional<std::string> parent{};
     std::string_view value{}; ///< JSON
     std::optional<std::chrono::milliseconds> duration{}, wait{};
-    std::optional<std::int32_t> attempts{}; ///< or the least priority after a suspension
+    std::optional<std::int32_t> attempts{};
     bool renews = false;
     std::vector<StepWait> waits{};
+    std::int32_t priority = 0;          ///< the least after a suspension
+    std::optional<std::string> types{}; ///< JSON that only the libraries interpret
+    bool requires_all = false;          ///< for a list of children
 
     bool may_suspend() const { return kind == "suspend" || kind == "continue"; }
 };
@@ -50,8 +53,10 @@ struct StepRecord {
     std::vector<std::string> signals;
     std::optional<WallTime> deadline;
     std::int64_t remaining_ms;
-    QUEEN_SQL_ROW(step_record, name, kind, parent, seq, value, encrypted, bytes, started_at, at,
-                  attempts, signal, signals, deadline, remaining_ms)
+    std::optional<std::string> types; ///< JSON
+    bool owned, requires_all;         ///< the rules of a join
+    QUEEN_SQL_ROW(step_record_v2, name, kind, parent, seq, value, encrypted, bytes, started_at, at,
+                  attempts, signal, signals, deadline, remaining_ms, types, owned, requires_all)
 
     bool is_signal() const { return kind == "sent"; }
     bool is_pending() const {
@@ -89,7 +94,7 @@ struct FanOut {
     QUEEN_SQL_ROW(fan_out, name, created, finished)
 };
 
-/// What a listing reports for failure hooks and repairs; see job_steps_v3.
+/// What a listing reports for failure hooks and repairs; see job_steps_v4.
 struct SagaFacts {
     bool holder_cancelled = false;
     std::int32_t restarts = 0;

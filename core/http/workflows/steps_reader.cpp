@@ -21,7 +21,7 @@ using std::chrono::milliseconds;
 
 constexpr std::size_t kMaxStepItems = 1'000, kMaxWaitSignals = 100;
 constexpr std::size_t kMaxStepBytes = std::size_t{1} << 20, kMaxSignalBytes = std::size_t{64} << 10;
-constexpr std::size_t kMaxReasonBytes = std::size_t{4} << 10;
+constexpr std::size_t kMaxReasonBytes = std::size_t{4} << 10, kMaxTypesBytes = std::size_t{2} << 20;
 
 std::string_view read_step_value(BodyObject& fields, std::size_t max_bytes) {
     if (fields["value"].bytes().size() > max_bytes) {
@@ -117,6 +117,12 @@ void read_save(BodyObject& fields, StepRequest& request) {
     }
     request.value =
         read_step_value(fields, request.kind == "unstorable" ? kMaxReasonBytes : kMaxStepBytes);
+    if (const BodyValue types = fields["types"]; types.given()) {
+        if (!types.is(json::Kind::object) || types.bytes().size() > kMaxTypesBytes) {
+            fields.reject("types must be an object of at most 2 MiB");
+        }
+        request.types = types.bytes();
+    }
     request.duration = read_step_time(fields, "durationMs");
     request.renews = fields.boolean("renew", false);
 }
@@ -124,7 +130,7 @@ void read_save(BodyObject& fields, StepRequest& request) {
 Result<StepRequest> read_step_request(BodyValue item) {
     BodyObject fields(item, {"partitionId", "offset", "leaseId", "op", "name", "value", "timeoutMs",
                              "kind", "parent", "durationMs", "renew", "attempts", "waits",
-                             "suspend", "forget", "compensates", "priority"});
+                             "suspend", "forget", "compensates", "priority", "types"});
     const std::string op = fields.string("op");
     StepRequest request = read_fence(fields);
     request.kind = op;
@@ -135,7 +141,7 @@ Result<StepRequest> read_step_request(BodyValue item) {
         request.value = read_step_value(fields, kMaxSignalBytes);
     } else if (op == "await") {
         request.kind = fields.boolean("suspend", false) ? "suspend" : op;
-        request.attempts = std::min(read_step_count(fields, "priority"), kMaxPriority);
+        request.priority = std::min(read_step_count(fields, "priority"), kMaxPriority);
         fields.each("waits", kMaxStepItems, [&](BodyValue value) {
             return read_step_wait(value).transform(
                 [&](broker::StepWait wait) { request.waits.push_back(std::move(wait)); });
@@ -174,12 +180,13 @@ Result<std::vector<StepRequest>> read_step_requests(std::string_view body) {
 Result<broker::ChildrenPart> read_children_part(std::string_view body,
                                                 const broker::PushRequest& children) {
     BodyObject fields(body, {"partitionId", "offset", "leaseId", "name", "parent", "first", "list",
-                             "last", "timeoutMs", "cancelOnTimeout", "owned"});
+                             "last", "timeoutMs", "cancelOnTimeout", "owned", "requiresAll"});
     broker::ChildrenPart part{read_fence(fields), {}, read_step_count(fields, "first")};
     part.parent.name = read_step_name(fields);
     part.parent.wait = read_step_time(fields, "timeoutMs");
     if (fields["list"].given()) {
         part.parent.kind = fields.boolean("cancelOnTimeout", false) ? "cancel_on_timeout" : "";
+        part.parent.requires_all = fields.boolean("requiresAll", false);
         part.list = fields.uuid("list");
         part.last = fields.boolean("last", false);
         if (!part.list->known()) {

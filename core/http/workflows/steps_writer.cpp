@@ -33,11 +33,25 @@ void write_step_names(json::Writer& out, std::string_view key, std::span<const s
     out.end_array();
 }
 
+/// Writes the value, and the facts without which a handler would read it differently.
+void write_step_value(json::Writer& out, const StepRecord& record) {
+    out.key("value").raw(record.value);
+    if (record.types) {
+        out.key("types").raw(*record.types);
+    }
+    if (record.owned) {
+        out.key("owned").boolean(true);
+    }
+    if (record.requires_all) {
+        out.key("requiresAll").boolean(true);
+    }
+}
+
 void write_record(json::Writer& out, const StepRecord& record, bool details) {
     out.begin_object().key("name").string(record.name);
     out.key("kind").string(record.is_signal() ? "signal" : record.kind);
     write_step_time(out, "at", record.at);
-    out.key("value").raw(record.value);
+    write_step_value(out, record);
     if (details) {
         write_optional(out, "parent", record.parent);
         write_optional(out, "attempts", record.attempts);
@@ -116,7 +130,7 @@ std::string render_step_results(std::span<const broker::StepRequest> requests,
         } else if (!records.empty() && records[0].is_entry()) {
             write_optional(out, "seq", records[0].seq);
             if (status == "exists") {
-                out.key("kind").string(records[0].kind).key("value").raw(records[0].value);
+                write_step_value(out.key("kind").string(records[0].kind), records[0]);
             }
         }
         out.end_object();

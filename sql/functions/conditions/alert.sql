@@ -111,6 +111,8 @@ BEGIN
         RETURN 'It is running again after an earlier attempt.';
     ELSIF r.error_type = 'UnknownTask' THEN
         RETURN 'No worker has its task.';
+    ELSIF r.error_type = 'CodeError' THEN
+        RETURN 'It waits for a correction of its code.';
     ELSIF queen._is_live(c.throttled_until, p_now) OR queen._is_live(q.throttled_until, p_now) THEN
         RETURN 'Workers keep it on hold.';
     ELSIF queen._run_is_delayed(r, p_now) OR queen._is_delayed(c, p_now) THEN

@@ -33,8 +33,8 @@ BEGIN
     -- These have a task in place of the group, and clients choose those names.
     DELETE FROM queen.queue_events o WHERE o.ctid = ANY (ARRAY(
         SELECT l.ctid FROM unnest(p_events) e, queen.queue_events l
-        WHERE e.kind = 'unknown_task' AND l.queue_id = (queen._queue(e.tenant, e.queue)).id AND l.kind = e.kind
-          AND l.at < queen._clock() - interval '1 hour' FOR UPDATE OF l SKIP LOCKED));
+        WHERE e.kind IN ('unknown_task', 'code_error') AND l.queue_id = (queen._queue(e.tenant, e.queue)).id
+          AND l.kind = e.kind AND l.at < queen._clock() - interval '1 hour' FOR UPDATE OF l SKIP LOCKED));
     FOR v_new IN SELECT * FROM unnest(p_events, p_errors) AS n (tenant, queue, kind, subject, error) WHERE n.error <> ''
     LOOP
         UPDATE queen.queue_events e SET error = v_new.error

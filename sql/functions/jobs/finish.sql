@@ -26,10 +26,12 @@ BEGIN
     END LOOP;
 END $$;
 
--- The part of an error that is kept as a message's last one; null if there is none.
+-- The part of an error that is kept as a message's last one; null if there is none. A postponement has one only
+-- with an error type.
 CREATE OR REPLACE FUNCTION queen._kept_error(a queen.ack_v2) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN a.status NOT IN ('failed', 'retry', 'dlq') OR a.error = '' THEN NULL
+    SELECT CASE WHEN a.status IN ('completed', 'extend') OR a.error = '' THEN NULL
+                WHEN a.status NOT IN ('failed', 'retry', 'dlq') AND a.error_type IS NULL THEN NULL
                 WHEN length(a.error) <= 4096 THEN a.error
                 -- A traceback names its cause at the start or at the end.
                 ELSE left(a.error, 2045) || E'\n...\n' || right(a.error, 2046) END

@@ -19,6 +19,8 @@ LANGUAGE sql IMMUTABLE AS $$
      'Look for crashes and memory kills in the workers'' logs, and fix or cancel those jobs.'),
     ('unknown_task', true, '6 minutes', 'Jobs are postponed because no worker knows their task.',
      'Deploy a worker that has the task, or give the renamed task an alias.'),
+    ('code_error', true, '6 minutes', 'Jobs are postponed until the code of their task is corrected.',
+     'Read the error of the jobs whose error type is CodeError, and deploy the correction.'),
     ('stalled', true, NULL, 'Work has stalled.', NULL),
     ('jobs_lost', true, NULL, 'Jobs are being lost.', 'Read their errors, fix the cause, and retry them.'),
     ('hook_dead', true, NULL, 'A failure hook has used up its retries, so its work was not done.', NULL),

@@ -216,7 +216,7 @@ LANGUAGE sql STABLE AS $$
         SELECT e.kind, CASE WHEN e.kind IN ('undecryptable', 'corrupt') THEN 'broken' END,
                nullif(e.consumer_group, ''), NULL, e.at, least(e.since, e.at)
         FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
-        WHERE e.queue_id = q.id AND e.at > p_now - k.lasts AND e.kind NOT IN ('polled', 'unknown_task')
+        WHERE e.queue_id = q.id AND e.at > p_now - k.lasts AND e.kind NOT IN ('polled', 'unknown_task', 'code_error')
           AND NOT starts_with(e.kind, 'source_') AND e.kind <> 'experiment_stopped'
           AND (e.kind <> 'expired' OR q.id NOT IN (SELECT l.queue_id FROM losses l))
           AND (e.kind <> 'throttled' OR s.backlog > s.processing + coalesce(w.backing_off, 0))) c
@@ -254,10 +254,10 @@ LANGUAGE sql STABLE AS $$
     SELECT q.id, e.kind, NULL, NULL, NULL, e.at, least(e.since, e.at), ' The task is ' || e.consumer_group || '.',
            e.consumer_group, NULL
     FROM queen.queues q JOIN queen.queue_stats s ON s.queue_id = q.id
-    JOIN queen.queue_events e ON e.queue_id = q.id AND e.kind = 'unknown_task' JOIN queen._condition_kinds() k
-        ON k.reason = e.kind
+    JOIN queen.queue_events e ON e.queue_id = q.id AND e.kind IN ('unknown_task', 'code_error')
+    JOIN queen._condition_kinds() k ON k.reason = e.kind
     WHERE q.id = ANY (p_qids) AND s.backlog > 0 AND e.at > p_now - k.lasts
-      AND NOT queen._has_worker_for(q, e.consumer_group, p_now)
+      AND (e.kind = 'code_error' OR NOT queen._has_worker_for(q, e.consumer_group, p_now))
     UNION ALL
     SELECT e.queue_id, e.kind, NULL, NULL, NULL, e.at, least(e.since, e.at),
            CASE e.kind WHEN 'experiment_stopped'

@@ -92,9 +92,9 @@ END $$;
 --   saved   the step has `created` children. Unless it had exactly p_first, nothing was added.
 --   exists  another list has won
 --   again   it has discarded a part of an earlier list, and the caller must repeat the call
-CREATE OR REPLACE FUNCTION queen.create_children_v2(
-    p_tenant uuid, w queen.step_request, p_list uuid, p_first integer, p_last boolean, p_segments queen.segment_v2[],
-    p_timers queen.timer_operation_v2[], p_queues text[], p_ids text[],
+CREATE OR REPLACE FUNCTION queen.create_children_v3(
+    p_tenant uuid, w queen.step_request_v2, p_list uuid, p_first integer, p_last boolean,
+    p_segments queen.segment_v2[], p_timers queen.timer_operation_v2[], p_queues text[], p_ids text[],
     OUT status text, OUT created integer, OUT results queen.append_result[])
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off
 SET lock_timeout = '5s' AS $$
@@ -151,8 +151,8 @@ BEGIN
         WHEN NOT (v_at.cursor).shared THEN 'waiting for children needs a queue with ordering none'
         WHEN v_taken IS NOT NULL THEN format('the job id %s is in use', v_taken)
         WHEN queen._is_entry(v_step.kind) THEN 'a step with this name has finished'
-        WHEN v_job.depth >= 10 AND created > 0 THEN 'children can be nested at most 10 deep'
-        WHEN created > 1000000 THEN 'a step can have at most 1000000 children'
+        WHEN v_job.depth >= 10 AND created > 0 THEN 'children can be nested at most 10 deep; start more from one job'
+        WHEN created > 1000000 THEN 'a step can have at most 1000000 children; give each child several items'
         WHEN v_step.name IS NULL THEN queen._exceeded_limit((queen._step_totals(v_job.run_id)).names + 1, 0)
         END AS error) e
     WHERE e.error IS NOT NULL;
@@ -169,12 +169,12 @@ BEGIN
         PERFORM queen._reject_children('rejected', 'the queue of a child cannot track jobs');
     ELSIF p_list IS NOT NULL AND (p_last OR v_step.name IS NULL) THEN
         INSERT INTO queen.job_steps (run_id, at, encrypted, name, kind, value, started_at, deadline, parent, list,
-                                     started, expired, ownership)
+                                     started, expired, ownership, requires_all)
         VALUES (v_job.run_id, v_now, false, w.name, CASE WHEN p_last THEN 'join' ELSE 'list' END, 'null', v_now,
                 v_now + coalesce(w.wait_ms * interval '1 ms', queen._default_wait()), w.parent, p_list,
                 CASE WHEN v_starts THEN created WHEN p_last THEN 0 END,
                 CASE WHEN w.kind IN ('cancel_on_timeout', 'owned') THEN false END,
-                CASE WHEN w.kind = 'owned' THEN 'owned' END)
+                CASE WHEN w.kind = 'owned' THEN 'owned' END, w.requires_all)
         ON CONFLICT (run_id, name) DO UPDATE SET kind = excluded.kind, started = excluded.started;
         PERFORM queen._ask_for_check(v_job.queue_id, v_job.run_id, false) WHERE p_last AND NOT v_starts;
     END IF;
@@ -238,7 +238,8 @@ DECLARE
     v_at record := queen._lock_children(p_uid, NULL);
 BEGIN
     PERFORM queen._cancel_jobs(v_at.o_queue, v_at.o_jobs) WHERE v_at.o_jobs <> '{}';
-    UPDATE queen.job_children c SET outcome = coalesce((SELECT j.outcome FROM queen._child_job(c) j), 'removed')
+    UPDATE queen.job_children c SET outcome = coalesce((SELECT j.outcome FROM queen._child_job(c) j), 'removed'),
+                                    ended_at = queen._clock()
     WHERE c.ctid = ANY (v_at.o_rows) AND c.outcome IS NULL;
     RETURN v_at.o_rows IS NOT NULL;
 END $$;

@@ -33,7 +33,7 @@ END $$;
 -- _apply_step_request for the kind continue. w.value is the stored form of the new payload.
 CREATE OR REPLACE FUNCTION queen._continue_job(
     p_cursor queen.log_consumers, q queen.queues, p_partition text, j queen.jobs, p_run queen.log_runs,
-    w queen.step_request, OUT o_status text, OUT o_error text)
+    w queen.step_request_v2, OUT o_status text, OUT o_error text)
 LANGUAGE plpgsql AS $$
 DECLARE
     v_stops boolean;

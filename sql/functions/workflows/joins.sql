@@ -52,13 +52,27 @@ BEGIN
                                              WHERE c.run_id = p_uid AND c.step = s COLLATE "C" OFFSET 0) c);
 END $$;
 
--- The value of a join; null while one of its children is unfinished.
-CREATE OR REPLACE FUNCTION queen._join_value(p_uid uuid, p_step text) RETURNS bytea
+-- When the last child of a join has ended; null while one is unfinished.
+CREATE OR REPLACE FUNCTION queen._join_time(s queen.job_steps) RETURNS timestamptz
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN CASE WHEN NOT EXISTS (SELECT FROM queen.job_children c
-                                 WHERE c.run_id = p_uid AND c.step = p_step COLLATE "C" AND c.outcome IS NULL OFFSET 0)
-                THEN convert_to((queen._child_counts(p_uid, ARRAY[p_step]) - 'unfinished')::text, 'UTF8') END;
+                                 WHERE c.run_id = s.run_id AND c.step = s.name AND c.outcome IS NULL OFFSET 0)
+                THEN (SELECT coalesce(max(c.ended_at), s.started_at) FROM queen.job_children c
+                      WHERE c.run_id = s.run_id AND c.step = s.name) END;
+END $$;
+
+-- The value of a join whose children have ended; null if it times out. It does so if it has cancelled a child, and if
+-- it has ended after its deadline with a child that has not completed.
+CREATE OR REPLACE FUNCTION queen._join_value(p_uid uuid, p_step text, p_has_stopped boolean, p_is_late boolean)
+RETURNS bytea
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_counts jsonb := queen._child_counts(p_uid, ARRAY[p_step]) - 'unfinished';
+BEGIN
+    RETURN CASE WHEN p_has_stopped AND v_counts -> 'cancelled' <> '0' THEN NULL
+                WHEN p_is_late AND v_counts -> 'completed' <> v_counts -> 'total' THEN NULL
+                ELSE convert_to(v_counts::text, 'UTF8') END;
 END $$;
 
 -- Copies the outcome of a child's job to its row of job_children. A null one makes the child unfinished again.
@@ -67,7 +81,7 @@ LANGUAGE plpgsql AS $$
 BEGIN
     UPDATE queen.job_children c SET
         outcome = p_outcome, result = CASE WHEN p_outcome IN ('completed', 'dead') THEN j.result END,
-        encrypted = j.result_encrypted,
+        encrypted = j.result_encrypted, ended_at = CASE WHEN p_outcome IS NOT NULL THEN queen._clock() END,
         error = CASE WHEN p_outcome = 'dead' THEN j.errors -> -1 ->> 'error' END
     WHERE (c.run_id, c.step, c.n) = (j.parent_run, j.parent_step COLLATE "C", j.parent_index)
       AND (p_replaces OR c.outcome IS NULL);
@@ -116,7 +130,8 @@ BEGIN
             o_again := (v_child.run).visible_at;
             RETURN;
         ELSIF NOT queen._record_child(v_child.job, v_child.state, false) THEN
-            UPDATE queen.job_children c SET outcome = 'removed' WHERE c.ctid = v_child.tid AND c.outcome IS NULL;
+            UPDATE queen.job_children c SET outcome = 'removed', ended_at = queen._clock()
+            WHERE c.ctid = v_child.tid AND c.outcome IS NULL;
         END IF;
     END LOOP;
     o_again := queen._clock();

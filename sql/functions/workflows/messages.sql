@@ -38,18 +38,6 @@ BEGIN
                  WHERE m.run_id = p_uid AND m.kind = 'unread' AND m.topic = ANY (v_topics) ORDER BY m.place LIMIT 1;
 END $$;
 
--- Marks a message as read, unless one of the waits p_names has finished. The handler must see that result first,
--- because it may then stop waiting for the message. The row stays, so that a resend is recognized, and its
--- `parent` is the wait p_wait.
-CREATE OR REPLACE FUNCTION queen._take_message(p_uid uuid, p_key text, p_wait text, p_names text[]) RETURNS boolean
-LANGUAGE plpgsql AS $$
-BEGIN
-    UPDATE queen.job_steps m SET kind = 'read', value = 'null', encrypted = false, parent = p_wait
-    WHERE m.run_id = p_uid AND m.name = p_key COLLATE "C" AND NOT EXISTS (
-        SELECT FROM queen.job_steps s WHERE s.run_id = p_uid AND s.name = ANY (p_names) AND queen._is_entry(s.kind));
-    RETURN FOUND;
-END $$;
-
 -- Deletes the entry of a wait that has taken a signal or a message, so that another wait can take that.
 CREATE OR REPLACE FUNCTION queen._release_wait(p_uid uuid, p_name text) RETURNS void
 LANGUAGE plpgsql AS $$

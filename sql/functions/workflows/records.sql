@@ -46,7 +46,7 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._exceeded_limit(p_names bigint, p_bytes bigint) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN p_names > 1000 THEN 'a job can have at most 1000 steps'
-                WHEN p_bytes > 67108864 THEN 'the steps of a job can hold at most 64 MiB' END
+                WHEN p_bytes > 67108864 THEN 'the steps of a job can hold at most 64 MiB; store large values elsewhere' END
 $$;
 
 CREATE OR REPLACE FUNCTION queen._plaintext_error(q queen.queues, p_encrypted boolean) RETURNS text
@@ -56,13 +56,14 @@ LANGUAGE sql IMMUTABLE AS $$
 $$;
 
 -- A record as the broker reads it. Topics take the place of signals, and a wait for them is a `receive`.
-CREATE OR REPLACE FUNCTION queen._step_record(s queen.job_steps, p_now timestamptz) RETURNS queen.step_record
+CREATE OR REPLACE FUNCTION queen._step_record(s queen.job_steps, p_now timestamptz) RETURNS queen.step_record_v2
 LANGUAGE sql IMMUTABLE AS $$
     SELECT ROW(CASE WHEN s.kind IN ('sent', 'unread') THEN substr(s.name, 2) ELSE s.name END,
                CASE WHEN s.topics IS NOT NULL AND s.kind = 'wait' THEN 'receive' ELSE s.kind END,
                s.parent, s.seq, s.value, s.encrypted, coalesce(s.bytes, 0), s.started_at, s.at, s.attempts,
                coalesce(s.signal, s.topic), coalesce(s.signals, s.topics), s.deadline,
-               greatest(ceil(extract(epoch FROM s.deadline - p_now) * 1000), 0))::queen.step_record
+               greatest(ceil(extract(epoch FROM s.deadline - p_now) * 1000), 0), s.types, s.ownership IS NOT NULL,
+               s.requires_all IS TRUE)::queen.step_record_v2
 $$;
 
 -- The job with a uid or, without one, with an id. OFFSET 0 keeps the planner from reading all the queue's jobs.
@@ -86,17 +87,16 @@ BEGIN
 END $$;
 
 -- The records of a job in the order of completion, and its steps that have children. There is no row for an unknown
--- job. docs/reference/http/steps.md describes the columns. needs_sagas is false, and stays while brokers of 0.7.0 read it.
-CREATE OR REPLACE FUNCTION queen.job_steps_v3(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
-RETURNS TABLE (waits_for text, failed_step text, records queen.step_record[], fan_outs queen.fan_out[],
-               needs_sagas boolean, holder_cancelled boolean, restarts integer, forgotten jsonb, uncertain text[],
-               timed_out text[])
+-- job. docs/reference/http/steps.md describes the columns.
+CREATE OR REPLACE FUNCTION queen.job_steps_v4(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
+RETURNS TABLE (waits_for text, failed_step text, records queen.step_record_v2[], fan_outs queen.fan_out[],
+               holder_cancelled boolean, restarts integer, forgotten jsonb, uncertain text[], timed_out text[])
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_now timestamptz := queen._clock();
 BEGIN
     RETURN QUERY
-    SELECT j.waits_for, queen._failed_step(j), coalesce(r.listed, '{}'), queen._fan_outs(j.run_id), false,
+    SELECT j.waits_for, queen._failed_step(j), coalesce(r.listed, '{}'), queen._fan_outs(j.run_id),
            (j.outcome = 'cancelled' OR j.follows IS NOT NULL AND queen._waits_for_predecessor(j)) IS TRUE,
            coalesce(j.restarts, 0), coalesce(j.forgotten, '{}'),
            CASE WHEN r.has_doubts THEN queen._uncertain_steps(j.run_id) ELSE '{}' END, coalesce(r.expired, '{}')

@@ -1,5 +1,8 @@
 -- Waits, signals and suspension.
 --
+-- Each signal, message, deadline and end of a join is an event with a stored time. Waits finish in the order of those
+-- times, so a job that waits for a worker sees the same as one that has one.
+--
 -- A wait is finished only for the holder of its job, or when the job resumes. The numbers of the entries are therefore
 -- the order in which the handler sees them. Where it can, a job leaves a message to its holder, because only that knows
 -- the topics of the code that is deployed.
@@ -36,7 +39,7 @@ BEGIN
     FROM unnest(v_new) WITH ORDINALITY w, LATERAL (SELECT CASE
         WHEN w.kind IN ('join', 'stop') AND queen._children_created(p_uid, w.name) = 0 THEN 'the step has no children'
         WHEN w.kind = 'wait' AND w.signals && v_taken
-        THEN format('an earlier wait has taken the signal %s',
+        THEN format('an earlier wait has taken the signal %s; use messages for an event that repeats',
                     (SELECT min(s) FROM unnest(w.signals) s WHERE s = ANY (v_taken)))
         WHEN w.until > v_now + queen._longest_wait() THEN 'a wait can last at most ten years'
         ELSE queen._exceeded_limit(v_names + w.ordinality, 0) END AS error) e
@@ -94,30 +97,40 @@ BEGIN
     RETURN v_woke_at;
 END $$;
 
--- Turns into entries those of the named waits that have their signal, message or children, or whose deadline is not
--- after p_until. They are numbered in the order of those events. It stops at a message that is not the first event.
+-- The time of the oldest signal or message that no wait has taken.
+CREATE OR REPLACE FUNCTION queen._first_untaken(p_uid uuid) RETURNS timestamptz
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT coalesce(min(e.at), 'infinity') FROM queen.job_steps e
+            WHERE e.run_id = p_uid AND (e.kind = 'unread' OR e.kind = 'sent' AND substr(e.name, 2) NOT IN (
+                SELECT s.signal FROM queen.job_steps s WHERE s.run_id = p_uid AND s.signal IS NOT NULL)));
+END $$;
+
+-- Turns the named waits into entries, in the order of their events. It leaves out the events after p_woke_at.
 --
--- A signal counts even if it came after the deadline: the wait had not timed out yet, so its sender was told that it is
--- stored.
+-- The handler may react to an entry by leaving a wait or by reaching a new one. A signal or a message therefore
+-- finishes alone, nothing else passes one that is untaken, and nothing finishes if one of the waits has already.
 --
--- A woken job may wait long for a worker, which must not change what its handler sees. The message that has woken it
--- therefore comes without the events after that wake, and its receive takes no message that came too late meanwhile.
--- The events after p_woke_at are left out too.
-CREATE OR REPLACE FUNCTION queen._finish_waits(
-    p_uid uuid, p_names text[], p_until timestamptz, p_woke_at timestamptz DEFAULT NULL)
+-- A message or a join after its wait's deadline is too late. A signal is not, because its sender was told that it is
+-- stored. Nor are the completed children of a join that would have cancelled them, because a fallback must not follow.
+CREATE OR REPLACE FUNCTION queen._finish_waits(p_uid uuid, p_names text[], p_woke_at timestamptz DEFAULT NULL)
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     v_now     timestamptz := queen._clock();
-    v_woke_at timestamptz := p_woke_at;
+    v_untaken timestamptz;
     v_seq     integer;
     v_wait    record;
 BEGIN
+    IF EXISTS (SELECT FROM unnest(p_names) n, LATERAL (SELECT s.kind FROM queen._step(p_uid, n) s OFFSET 0) s
+               WHERE queen._is_entry(s.kind)) THEN
+        RETURN;
+    END IF;
     FOR v_wait IN
         SELECT s.name, g.signal, coalesce(g.value, m.value) AS value, coalesce(g.encrypted, m.encrypted) AS encrypted,
-               c.counts, s.expired, s.ownership, m.name AS message, m.topic,
-               coalesce(g.at, m.at, least(s.deadline, v_now)) AS event_at,
-               CASE WHEN m.at <= s.woke_at THEN s.woke_at END AS woke_at
+               c.at AS joined_at, s.expired, s.ownership, m.name AS message, m.topic,
+               CASE WHEN s.expired THEN s.deadline - queen._default_wait() ELSE s.deadline END AS first_deadline,
+               coalesce(g.at, m.at, c.at, s.deadline) AS event_at
         FROM (SELECT u.name, min(u.n) AS n FROM unnest(p_names) WITH ORDINALITY AS u (name, n) GROUP BY 1) u
         CROSS JOIN LATERAL (SELECT * FROM queen._step(p_uid, u.name) s WHERE s.kind IN ('wait', 'join') OFFSET 0) s
         LEFT JOIN LATERAL (SELECT n AS signal, g.at, g.value, g.encrypted
@@ -125,44 +138,49 @@ BEGIN
                                 LATERAL (SELECT * FROM queen._step(p_uid, queen._signal_key(n)) OFFSET 0) g
                            ORDER BY g.at LIMIT 1) g ON true
         LEFT JOIN LATERAL queen._next_message(p_uid, s.topics, array_remove(p_names[u.n:], u.name)) m
-            ON (s.woke_at < m.at AND s.deadline < m.at AND s.deadline <= p_until) IS NOT TRUE
-        CROSS JOIN LATERAL (SELECT CASE WHEN (s.expired OR s.ownership = 'given_up')
-                                             AND queen._is_stopping(p_uid, s.name) THEN NULL
-                                        WHEN s.kind = 'join' THEN queen._join_value(p_uid, s.name) END AS counts
-                            OFFSET 0) c
-        WHERE num_nonnulls(g.signal, m.name, c.counts) > 0 OR s.deadline <= p_until
+            ON m.at <= s.deadline
+        LEFT JOIN LATERAL (SELECT CASE WHEN (s.expired OR s.ownership = 'given_up')
+                                            AND queen._is_stopping(p_uid, s.name) THEN NULL
+                                       WHEN s.kind = 'join' THEN queen._join_time(s) END AS at
+                           OFFSET 0) c ON c.at <= s.deadline OR s.expired IS NOT NULL
+        WHERE num_nonnulls(g.signal, m.name, c.at) > 0 OR s.deadline <= v_now
         ORDER BY event_at, m.place, u.n
     LOOP
-        EXIT WHEN v_wait.event_at > v_woke_at;
-        IF v_wait.message IS NOT NULL THEN
-            EXIT WHEN NOT queen._take_message(p_uid, v_wait.message, v_wait.name, p_names);
-            v_woke_at := least(v_woke_at, v_wait.woke_at);
-        ELSIF NOT v_wait.expired AND v_wait.counts IS NULL THEN
+        EXIT WHEN v_wait.event_at > p_woke_at;
+        IF v_seq IS NOT NULL THEN
+            v_untaken := coalesce(v_untaken, queen._first_untaken(p_uid));
+            EXIT WHEN v_wait.event_at >= v_untaken;
+        END IF;
+        IF v_wait.message IS NOT NULL THEN  -- the row stays, so that a resend is recognized
+            UPDATE queen.job_steps m SET kind = 'read', value = 'null', encrypted = false, parent = v_wait.name
+            WHERE m.run_id = p_uid AND m.name = v_wait.message;
+        ELSIF NOT v_wait.expired AND v_wait.joined_at IS NULL THEN
             PERFORM queen._expire_join(p_uid, v_wait.name);
             CONTINUE;
         ELSIF v_wait.ownership = 'owned' THEN
             -- The job must not see the error of its child before that has stopped. A check may have begun the stop.
             CONTINUE WHEN queen._give_up_child(p_uid, v_wait.name) OR queen._is_stopping(p_uid, v_wait.name);
-        ELSIF v_wait.expired AND convert_from(v_wait.counts, 'UTF8')::jsonb -> 'cancelled' <> '0' THEN
-            v_wait.counts := NULL;  -- it has timed out, unless all children ended by themselves after all
+        END IF;
+        IF v_wait.joined_at IS NOT NULL THEN
+            v_wait.value := queen._join_value(p_uid, v_wait.name, v_wait.expired,
+                                              v_wait.joined_at > v_wait.first_deadline);
         END IF;
         v_seq := coalesce(v_seq, (queen._step_totals(p_uid)).seq) + 1;
         UPDATE queen.job_steps s SET
             kind = CASE WHEN v_wait.signal IS NOT NULL THEN 'signal' WHEN v_wait.message IS NOT NULL THEN 'message'
-                        WHEN v_wait.counts IS NOT NULL THEN 'children' ELSE 'timeout' END,
+                        WHEN v_wait.value IS NOT NULL THEN 'children' ELSE 'timeout' END,
             seq = v_seq, at = v_now, signal = v_wait.signal, topic = v_wait.topic, encrypted = v_wait.encrypted IS TRUE,
-            value = coalesce(v_wait.value, v_wait.counts, 'null'),
-            expired = CASE WHEN s.expired IS NOT NULL THEN false END,
-            deadline = CASE WHEN s.expired THEN s.deadline - queen._default_wait() ELSE s.deadline END
+            value = coalesce(v_wait.value, 'null'), expired = CASE WHEN s.expired IS NOT NULL THEN false END,
+            deadline = v_wait.first_deadline
         WHERE s.run_id = p_uid AND s.name = v_wait.name;
+        EXIT WHEN num_nonnulls(v_wait.signal, v_wait.message) > 0;
     END LOOP;
 END $$;
 
--- Turns a held job into a timer, and takes its message out of the cursor. w.attempts is the least priority with which
--- it resumes, because the row type of a request cannot gain a field.
+-- Turns a held job into a timer, and takes its message out of the cursor.
 CREATE OR REPLACE FUNCTION queen._suspend_job(
     p_cursor queen.log_consumers, q queen.queues, p_partition text, j queen.jobs, p_run queen.log_runs,
-    w queen.step_request, p_waits queen.step_record[])
+    w queen.step_request_v2, p_waits queen.step_record_v2[])
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -177,7 +195,7 @@ BEGIN
             coalesce(least(v_now + w.wait_ms * interval '1 ms', (SELECT min(s.deadline) FROM unnest(p_waits) s)),
                      v_now + queen._default_wait()),
             j.transaction_id, w.message_id, w.value, w.encrypted, nullif(w.producer, ''), v_now, v_now,
-            nullif(greatest(j.priority, w.attempts), 0), j.job_id, j.task, true);
+            nullif(greatest(j.priority, w.priority), 0), j.job_id, j.task, true);
     UPDATE queen.jobs k SET
         partition_id = NULL, "offset" = NULL, timer_key = v_key, outcome = NULL, finished_at = NULL, attempts = 0,
         waits_for = coalesce((p_waits[1]).name, (SELECT s.name FROM queen.job_steps s
@@ -191,7 +209,7 @@ BEGIN
                        SELECT queen._deferral_key() WHERE v_defers),
         last_waits = CASE WHEN v_defers THEN ARRAY(SELECT s.name FROM unnest(p_waits) s) END,
         started_at = least(k.started_at, p_run.first_at),
-        first_priority = coalesce(k.first_priority, CASE WHEN w.attempts > j.priority THEN j.priority END),
+        first_priority = coalesce(k.first_priority, CASE WHEN w.priority > j.priority THEN j.priority END),
         earlier_attempts = coalesce(k.earlier_attempts, 0) + p_run.attempts - 1,
         earlier_failures = coalesce(k.earlier_failures, 0) + p_run.failures
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
@@ -209,7 +227,8 @@ END $$;
 -- _apply_step_request for the kinds await and suspend.
 CREATE OR REPLACE FUNCTION queen._await(
     p_cursor queen.log_consumers, q queen.queues, p_partition text, j queen.jobs, p_run queen.log_runs,
-    w queen.step_request, OUT o_status text, OUT o_error text, OUT o_name text, OUT o_records queen.step_record[])
+    w queen.step_request_v2, OUT o_status text, OUT o_error text, OUT o_name text,
+    OUT o_records queen.step_record_v2[])
 LANGUAGE plpgsql AS $$
 DECLARE
     v_now   timestamptz := queen._clock();
@@ -220,7 +239,7 @@ BEGIN
     IF o_error IS NULL THEN
         v_names := ARRAY(SELECT n.name FROM unnest(w.waits) n);
         PERFORM queen._add_topics(j.run_id, w.waits);
-        PERFORM queen._finish_waits(j.run_id, v_names, queen._clock(),
+        PERFORM queen._finish_waits(j.run_id, v_names,
                                     CASE WHEN w.kind = 'await' THEN queen._pass_over_receives(j, v_names) END);
         PERFORM queen._expire_join(j.run_id, s.name)
         FROM unnest(w.waits) n, LATERAL (SELECT * FROM queen._step(j.run_id, n.name) OFFSET 0) s
@@ -258,7 +277,7 @@ BEGIN
             RETURN;
         END IF;
     END IF;
-    PERFORM queen._finish_waits(j.run_id, j.awaits, queen._clock());
+    PERFORM queen._finish_waits(j.run_id, j.awaits);
 END $$;
 
 -- Finishes the waits that a wake has left to the worker, if the job ends before it has done anything since. Its failure
@@ -275,7 +294,7 @@ BEGIN
          LATERAL (SELECT * FROM queen._step(j.run_id, u.name) s WHERE s.kind = 'wait' OFFSET 0) s;
     IF v_woke_at IS NOT NULL AND NOT EXISTS (
         SELECT FROM queen.job_steps s WHERE s.run_id = j.run_id AND queen._is_entry(s.kind) AND s.at >= v_woke_at) THEN
-        PERFORM queen._finish_waits(j.run_id, v_names, queen._clock());
+        PERFORM queen._finish_waits(j.run_id, v_names);
     END IF;
 END $$;
 

@@ -32,7 +32,7 @@ END $$;
 -- Writes an entry or an attempt in place of any pending record. An entry is written once: the status is then `exists`,
 -- and o_step is that entry.
 CREATE OR REPLACE FUNCTION queen._save_step(
-    j queen.jobs, w queen.step_request, OUT o_status text, OUT o_error text, OUT o_step queen.job_steps)
+    j queen.jobs, w queen.step_request_v2, OUT o_status text, OUT o_error text, OUT o_step queen.job_steps)
 LANGUAGE plpgsql AS $$
 DECLARE
     v_now    timestamptz := queen._clock();
@@ -58,13 +58,13 @@ BEGIN
         END IF;
     END IF;
     INSERT INTO queen.job_steps AS s (run_id, at, encrypted, name, kind, value, seq, started_at, deadline, attempts,
-                                      bytes, parent, list, started, has_won, ownership)
+                                      bytes, parent, list, started, has_won, ownership, types)
     VALUES (j.run_id, v_now, w.encrypted, w.name, w.kind, w.value,
             CASE WHEN w.kind <> 'attempt' THEN v_totals.seq + 1 END,
             coalesce(o_step.started_at, v_now - w.duration_ms * interval '1 ms'),
             CASE WHEN w.kind = 'attempt' THEN v_now + coalesce(w.wait_ms, 0) * interval '1 ms' END,
             coalesce(w.attempts, o_step.attempts), w.bytes, w.parent, o_step.list, o_step.started, o_step.has_won,
-            CASE WHEN o_step.ownership IS NOT NULL THEN 'given_up' END)
+            CASE WHEN o_step.ownership IS NOT NULL THEN 'given_up' END, w.types)
     RETURNING s.name, s.kind, s.seq, s.at, 'null', false
     INTO o_step.name, o_step.kind, o_step.seq, o_step.at, o_step.value, o_step.encrypted;  -- the caller has the value
 END $$;
@@ -83,7 +83,8 @@ END $$;
 
 -- Whether a request is applied although its worker must stop. What a step has done matters to the next attempt until
 -- another lease takes the job. It matters to the hook of a dead or cancelled job at any time.
-CREATE OR REPLACE FUNCTION queen._is_late_save(j queen.jobs, p_run queen.log_runs, w queen.step_request) RETURNS boolean
+CREATE OR REPLACE FUNCTION queen._is_late_save(j queen.jobs, p_run queen.log_runs, w queen.step_request_v2)
+RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT (coalesce(queen._shown_job_id(j.job_id), j.former_id) IS NOT NULL AND CASE
         WHEN w.kind IN ('step', 'unstorable', 'interrupted')
@@ -111,8 +112,8 @@ END $$;
 --
 -- With `rejected`, o_name may name the wait at fault.
 CREATE OR REPLACE FUNCTION queen._apply_step_request(
-    p_cursor queen.log_consumers, q queen.queues, p_partition text, w queen.step_request,
-    OUT o_status text, OUT o_error text, OUT o_name text, OUT o_records queen.step_record[])
+    p_cursor queen.log_consumers, q queen.queues, p_partition text, w queen.step_request_v2,
+    OUT o_status text, OUT o_error text, OUT o_name text, OUT o_records queen.step_record_v2[])
 LANGUAGE plpgsql AS $$
 DECLARE
     v_held record := queen._fenced_job(p_cursor, w."offset", w.lease);
@@ -194,15 +195,15 @@ CREATE OR REPLACE FUNCTION queen._may_suspend(p_kind text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT p_kind IN ('suspend', 'continue') $$;
 
 -- Returns a row for each request, with its position. `ack` is set for one that has ended the delivery of its message.
-CREATE OR REPLACE FUNCTION queen.write_steps_v2(p_tenant uuid, p_requests queen.step_request[])
-RETURNS TABLE (n integer, status text, error text, name text, records queen.step_record[], ack queen.ack_result)
+CREATE OR REPLACE FUNCTION queen.write_steps_v3(p_tenant uuid, p_requests queen.step_request_v2[])
+RETURNS TABLE (n integer, status text, error text, name text, records queen.step_record_v2[], ack queen.ack_result)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_partition  record;
     v_at         record;
     v_has_cursor boolean;  -- whether v_at has the partition's current cursor
     v_done       record;
-    v_request    queen.step_request;
+    v_request    queen.step_request_v2;
 BEGIN
     PERFORM set_config('lock_timeout', queen._push_lock_timeout(), true);
     -- A suspension sets a timer, which the deletion of its queue must not miss.

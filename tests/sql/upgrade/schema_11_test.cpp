@@ -1,5 +1,6 @@
 // A schema 11 database with owned children, declared streams and messages that groups have lost.
 #include "sql/upgrade/served_dump.hpp"
+#include "support/sql_files.hpp"
 
 #include <gmock/gmock.h>
 
@@ -25,6 +26,15 @@ TEST_F(UpgradeFromSchema11, ARaceResumesWhenItsOwnedChildCompletes) {
     EXPECT_THAT(next_job(api, "purchases"), HasSubstr(R"("jobId":"undecided")"));
     EXPECT_THAT(steps_of(api, "purchases/undecided"),
                 AllOf(HasSubstr("reservation 17"), HasSubstr(R"("completed": 1)")));
+}
+
+TEST_F(UpgradeFromSchema11, TheChildOfAPendingJoinGetsTheTimeOfItsEnd) {
+    sql.script("update queen.jobs set outcome = 'completed', finished_at = '2020-01-01' "
+               "where job_id = 'unpaid';"
+               "update queen.job_children set outcome = 'completed' where job_id = 'unpaid'");
+    install_schema(sql);
+    EXPECT_EQ(sql.one("select ended_at::date from queen.job_children where job_id = 'unpaid'"),
+              "2020-01-01");
 }
 
 TEST_F(UpgradeFromSchema11, AParentStillOwnsItsPendingChild) {
