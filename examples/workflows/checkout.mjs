@@ -2,8 +2,7 @@
 import { StepOverrunError } from 'queen-broker';
 import { app, CardDeclined, chargeCard, chargeWallet, payments } from './services.mjs';
 
-const options = { queue: 'workflows', errors: { CardDeclined } };
-const checkout = app.workflow('checkout', options, async ({ customer }, job) => {
+const checkout = app.workflow('checkout', { queue: 'workflows' }, async ({ customer }, job) => {
   const key = job.idempotencyKey('card');
   try {
     return await job.step('card', () => chargeCard(customer, key, job.signal), { timeoutMs: '1s' });

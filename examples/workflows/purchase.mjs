@@ -8,13 +8,12 @@ const payByCard = app.task(
   ({ customer, key }, job) => chargeCard(customer, key, job.signal),
 );
 
-const options = { queue: 'workflows', errors: { CardDeclined } };
-const purchase = app.workflow('purchase', options, async ({ customer }, job) => {
+const purchase = app.workflow('purchase', { queue: 'workflows' }, async ({ customer }, job) => {
   const key = job.idempotencyKey('card');
   const payment = payByCard.call({ customer, key });
   try {
     const winner = await job.race('method', {
-      card: () => job.invoke('card', payment, { timeoutMs: '10m', cancelOnTimeout: true }),
+      card: () => job.invoke('card', payment, { timeoutMs: '10m' }),
       wallet: () => job.waitFor('use wallet'),
     });
     if (winner.name === 'card') return;

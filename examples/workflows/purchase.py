@@ -18,7 +18,7 @@ def purchase(customer: str) -> None:
     payment = pay_by_card.call(customer=customer, key=key)
     with suppress(CardDeclined, StepTimeoutError):
         winner = job.race("method", {
-            "card": lambda: job.invoke("card", payment, timeout="10m", cancel_on_timeout=True),
+            "card": lambda: job.invoke("card", payment, timeout="10m"),
             "wallet": lambda: job.wait_for("use wallet"),
         })
         if winner.name == "card":

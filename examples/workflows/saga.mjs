@@ -6,7 +6,7 @@ const charge = app.task('charge', { queue: 'workflows', retries: 3 }, ({ item, k
 export const order = app.workflow('order', { queue: 'workflows' }, async ({ item, address }, job) => {
   await job.step('reserve', () => reservations.create(item, job.idempotencyKey('reserve')));
   const payment = charge.call({ item, key: job.idempotencyKey('charge') });
-  await job.invoke('charge', payment, { timeoutMs: '10m', cancelOnTimeout: true });
+  await job.invoke('charge', payment, { timeoutMs: '10m' });
   await job.waitFor('packed', { timeoutMs: '7d' });
   await job.step('ship', () => ship(item, address, job.idempotencyKey('ship')));
 });

@@ -14,7 +14,7 @@ def order(item: str, address: str) -> None:
     job = current_job()
     job.step("reserve", lambda: reservations.create(item, job.idempotency_key("reserve")))
     payment = charge.call(item=item, key=job.idempotency_key("charge"))
-    job.invoke("charge", payment, timeout="10m", cancel_on_timeout=True)
+    job.invoke("charge", payment, timeout="10m")
     job.wait_for("packed", timeout="7d")
     job.step("ship", lambda: ship(item, address, job.idempotency_key("ship")))
 

@@ -3,7 +3,7 @@ import { StepTimeoutError } from 'queen-broker';
 import { app, CardDeclined, chargeCard, mail } from './services.mjs';
 
 const YEAR_MS = 365 * 86_400_000;
-const options = { queue: 'workflows', retries: 20, errors: { CardDeclined } };
+const options = { queue: 'workflows', retries: 20 };
 
 export const subscription = app.workflow('subscription', options, async ({ customer, paidUntil = 0 }, job) => {
   let event = 'due';

@@ -36,7 +36,7 @@ TASKS = {"python": f"""
             job.step(f"apply {{turn}}", lambda: apply(job, f"apply {{turn}}", *value))
         job.continue_with()
 
-    @entity.on_failure
+    @entity.on_failure(compensates=False)
     def ended(job):
         for turn in range(3 * (job.state == "cancelled")):
             if taken := job.steps.get(f"event {{turn}}"):
@@ -70,7 +70,7 @@ TASKS = {"python": f"""
         const key = job.idempotencyKey(`apply ${{turn}}`);
         if (n !== undefined) emit('got', {{ job: job.jobId, n, key }});
       }}
-    }});
+    }}, {{ compensates: false }});
 """}
 # A cart receives three messages in a run, and a chat one. Only a chat's receive can be renamed,
 # because new code must reach each receive whose message a run has handled.

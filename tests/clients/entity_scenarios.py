@@ -276,7 +276,7 @@ class StartCalls(EntityScenario):
                     raise PermanentError("no database")
                 current_job().receive("paid", "t")
 
-            order.on_failure(lambda failed: print(int("paid" in failed.steps)))
+            order.on_failure(lambda failed: print(int("paid" in failed.steps)), compensates=False)
             with capture(app) as jobs:
                 cancelled, dead, noted = order.enqueue(), order.enqueue(), order.enqueue()
                 jobs.run()
@@ -296,7 +296,8 @@ class StartCalls(EntityScenario):
               if (isBroken) throw new PermanentError('no database');
               return job.receive('paid', 't');
             });
-            order.onFailure((failed) => console.log(`${+('paid' in failed.steps)}`));
+            order.onFailure((failed) => console.log(`${+('paid' in failed.steps)}`),
+                            { compensates: false });
             const jobs = (await import('queen-broker/testing')).capture(app);
             const [cancelled, dead] = [await order.enqueue({}), await order.enqueue({})];
             const noted = await order.enqueue({});

@@ -15,8 +15,7 @@ from support.waiting import eventually
 ROOT = Path(os.environ["QUEEN_CLIENTS_ROOT"])
 EXAMPLES = ROOT / "examples/workflows"
 WORKERS = {"python": [sys.executable, EXAMPLES / "worker.py"],
-           "typescript": ["node", "--frozen-intrinsics", "--no-warnings",
-                          WORK / "typescript/tests/workflows/worker.mjs"]}
+           "typescript": ["node", WORK / "typescript/tests/workflows/worker.mjs"]}
 SENDERS = {"python": [sys.executable, "-c", """import json, sys, subscription
 for each in json.loads(sys.argv[1]): subscription.tell_subscription(*each)"""],
            "typescript": ["node", "--input-type=module", "-e", """

@@ -68,7 +68,7 @@ class Histories(FlowScenario):
                 self.assertEqual((flow.effects(), flow.find("row")), (["ship"], []))
                 worker.stop()
 
-    def test_a_receive_that_has_lost_leaves_its_message_to_the_next(self) -> None:
+    def test_a_saga_with_a_lost_receive_runs_no_hook_and_finishes_after_its_rewrite(self) -> None:
         for release in self.releases_with(begin_saga):
             with self.subTest(release):
                 self.take_over(begin_saga, release)
@@ -77,8 +77,10 @@ class Histories(FlowScenario):
                 flow.call("send", "vote", 1)
                 flow.signal("nap")
                 worker = self.app.work()
-                self.assertEqual(flow.result()[1:], [[1, ["quick#1"]], None, ["vote", 1]])
-                self.assertEqual(flow.effects(), [])
+                self.assertIn("quick runs beside the receive early", flow.code_error())
+                self.assertEqual(flow.deploy("rewritten").result()[1:],
+                                 [[1, ["quick#1"]], None, ["vote", 1]])
+                self.assertEqual((flow.effects(), flow.find("compensated")), ([], []))
                 worker.stop()
 
 

@@ -106,7 +106,8 @@ class Hooks(HookScenario):
 
     def test_the_hook_of_a_workflow_gets_its_saved_steps(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
-        worker = self.start(kind="workflow", handler="program", settings={"folder": folder})
+        worker = self.start(kind="workflow", handler="program", settings={"folder": folder},
+                            onFailure={"compensates": False})
         for job, last in (("sleeps", nap()), ("dies", bug("bug", fatal=True))):
             worker.send([{"task": "job", "jobId": job, "args": {"program": [step("book"), last]}}])
         eventually(lambda: self.broker.job(self.queue, "sleeps").get("suspended"))

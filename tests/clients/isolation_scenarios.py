@@ -70,17 +70,18 @@ WAITING = {"python": """
     app.task('submit', { queue }, async () => {
       void (await render.enqueue({})).result().then(() => emit('rendered'));
     });
-    async function waitTwice() {
-      const handles = [await render.enqueue({}), await render.enqueue({})];
+    const enqueueTwo = async () => [await render.enqueue({}), await render.enqueue({})];
+    async function waitTwice(handles) {
       emit('waiting');
       for (const handle of handles) await handle.result().catch(() => undefined);
       emit('unlocked');
     }
-    app.task('report', { queue }, waitTwice);
-    app.workflow('flow', { queue }, waitTwice);
-    app.task('late', { queue, timeoutMs: 1000 }, (_, job) => {
+    app.task('report', { queue }, async () => waitTwice(await enqueueTwo()));
+    app.workflow('flow', { queue }, async (_, job) =>
+      waitTwice((await job.step('start', enqueueTwo)).map((it) => app.job(it.queue, it.jobId))));
+    app.task('late', { queue, timeoutMs: 1000 }, async (_, job) => {
       job.signal.addEventListener('abort', () => void app.job(queue, job.jobId).cancel());
-      return waitTwice();
+      return waitTwice(await enqueueTwo());
     });
 """}
 CRASH = "stopping after an uncaught error: Error: nobody awaits this"

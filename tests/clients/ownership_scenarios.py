@@ -1,4 +1,4 @@
-"""A child that was invoked with `cancel_on_timeout` does not run after its parent has gone on."""
+"""An invoked child does not run after its parent has gone on."""
 import unittest
 import uuid
 
@@ -13,12 +13,11 @@ from support.runner import slow
 DECLINED = step("charge", "permanent")
 """It succeeds if it runs again."""
 WALLET = step("wallet")
+UNOWNED = {"cancelOnTimeout": False}
 STOP = [receive("stop", "stop"), mark("stopped")]
 
 
 class Parent(FlowScenario):
-    guesses = False
-
     def setUp(self) -> None:
         self.prefix = uuid.uuid4().hex
 
@@ -98,7 +97,8 @@ class Errors(Parent):
 
     def test_other_children_can_be_retried(self) -> None:
         call = {"task": "workflow", "program": [DECLINED], "shares": True}
-        plain = invoke("card", **call, childOptions={"1": {"jobId": self.prefix + "plain"}})
+        plain = invoke("card", **call, options=UNOWNED,
+                       childOptions={"1": {"jobId": self.prefix + "plain"}})
         listed = children("card", 1, **call, options={"cancelOnTimeout": True},
                           childOptions={"0": {"jobId": self.prefix + "list"}})
         for name, node in (("plain", plain), ("list", listed)):
@@ -428,7 +428,8 @@ class Deploys(Parent):
             self.assertEqual(flow.effects(), ["charge"])
 
     def test_a_child_goes_on_if_other_work_is_inserted_before_it(self) -> None:
-        flow = self.deploy([self.card()], [step("log"), invoke("check"), self.card()])
+        check = invoke("check", options=UNOWNED)
+        flow = self.deploy([self.card()], [step("log"), check, self.card()])
         flow.signal("replay")
         flow.wait("saw", name="check")
         self.child("card").signal("paid")
@@ -462,8 +463,7 @@ class Deploys(Parent):
 class ReleasedHistories(LateParent):
     def setUp(self) -> None:
         super().setUp()
-        self.own_app().settings["appOptions"] = {"guessRaces": False}
-        self.app.start()
+        self.own_app().start()
 
     def test_a_late_branch_that_0_5_0_has_saved_as_the_winner_goes_on(self) -> None:
         old = self.app.work(released="0.5.0")

@@ -1,7 +1,7 @@
-"""`job.race`, in an App that guesses no races."""
+"""`job.race`."""
 from harness.flows import Flow, FlowScenario, also
 from harness.programs import (
-    DAY, attempt, bug, children, first, invoke, loop, nap, race, receive, sleep, step, wait,
+    DAY, attempt, bug, children, first, invoke, loop, nap, receive, sleep, step, wait,
 )
 from harness.scenario import only
 
@@ -10,8 +10,6 @@ UNREAD = receive("late", "vote", 0)
 
 @also(plain=True, captured=True)
 class Races(FlowScenario):
-    guesses = False
-
     def test_a_loser_takes_no_message_however_it_is_nested(self) -> None:
         loser = [receive("early", "vote"), step("never")]
         for branch in (loser, [attempt(loser)], [first("inner", a=loser, b=[sleep("long", DAY)])]):
@@ -61,8 +59,6 @@ class Races(FlowScenario):
 
 @also(plain=True, captured=True)
 class StoredRivals(FlowScenario):
-    guesses = False
-
     def test_a_stored_signal_or_message_wins_before_a_first_step_or_child(self) -> None:
         for work, stop in ((step("mail"), [wait("stop")]), (step("mail"), [receive("r", "stop")]),
                            (children("mails", 2), [wait("stop")]),
@@ -125,7 +121,7 @@ class StoredRivals(FlowScenario):
 class PlainRivals(FlowScenario):
     """Nothing else polls while the step of a plain handler runs."""
 
-    guesses, plain = False, True
+    plain = True
 
     def test_nothing_is_polled_between_consecutive_steps(self) -> None:
         work = [step("charge", "pause"), step("receipt")]
@@ -143,9 +139,3 @@ class PlainRivals(FlowScenario):
         flow.signal("stop")
         flow.call("retry")
         self.assertEqual(flow.result()[0][0], "work")
-
-
-class Guessing(FlowScenario):
-    def test_a_guess_logs_a_warning(self) -> None:
-        self.submit(race([receive("early", "vote")], [step("quick")], direct=True), nap())
-        self.app.events.wait_for_log("job.race")

@@ -3,8 +3,8 @@ import uuid
 
 from harness.flows import Flow, FlowScenario, also
 from harness.programs import (
-    DAY, attempt, children, choose, invoke, loop, nap, progress, race, receive, sleep, step,
-    together, wait,
+    DAY, attempt, children, choose, every, first, invoke, loop, nap, progress, race, receive,
+    sleep, step, wait,
 )
 
 YEAR = 365 * DAY
@@ -94,7 +94,7 @@ class Years(FlowScenario):
 @also(captured=True)
 class Races(FlowScenario):
     def test_a_receive_that_has_lost_a_race_takes_no_message(self) -> None:
-        flow = self.submit(race([receive("lost", "vote")], [wait("remind")]),
+        flow = self.submit(first("race", a=[receive("lost", "vote")], b=[wait("remind")]),
                            step("mail", "declined", retries=1, backoffMs=[900] * 2),
                            receive("first", "vote"), nap(), receive("second", "vote"))
         flow.suspended()
@@ -105,7 +105,7 @@ class Races(FlowScenario):
 
     def test_the_loser_takes_no_message_while_the_job_only_waits(self) -> None:
         for task in ("workflow", "task"):
-            flow = self.submit(race([receive("lost", "vote")], [wait("remind")], direct=True),
+            flow = self.submit(first("race", a=[receive("lost", "vote")], b=[wait("remind")]),
                                nap(), receive("next", "vote", 0), task=task)
             flow.signal("remind")
             flow.wait("reached", name="nap")
@@ -115,20 +115,20 @@ class Races(FlowScenario):
             self.assertEqual([each["value"] for each in flow.call("unread")], [2])
 
     def test_a_receive_can_win_against_a_branch_with_many_steps_and_waits(self) -> None:
-        for direct in (False, True):
-            years = loop(3, step("bill"), wait("year"))
-            flow = self.submit(race([receive("end", "cancel")], [years], direct=direct))
-            flow.signal("year.0")
-            flow.wait("reached", name="year.1")
-            flow.call("send", "cancel", "now")
-            self.assertEqual(flow.result(), [[0, [["cancel", "now"]]]])
+        years = loop(3, step("bill"), wait("year"))
+        flow = self.submit(first("race", end=[receive("end", "cancel")], years=[years]))
+        flow.signal("year.0")
+        flow.wait("reached", name="year.1")
+        flow.call("send", "cancel", "now")
+        self.assertEqual(flow.result(), [["end", [["cancel", "now"]]]])
 
     def test_receives_of_one_topic_that_are_all_awaited_each_get_a_message(self) -> None:
-        flow = self.submit(together([receive("a", "vote")], [step("s"), receive("b", "vote")]))
+        flow = self.submit(every("all", a=[receive("a", "vote")],
+                                 b=[step("s"), receive("b", "vote")]))
         flow.suspended()
         for n in (1, 2):
             flow.call("send", "vote", n)
-        self.assertEqual(flow.result(), [[[["vote", 2]], ["s#1", ["vote", 1]]]])
+        self.assertEqual(flow.result(), [{"a": [["vote", 2]], "b": ["s#1", ["vote", 1]]}])
 
     def test_a_branch_that_reads_or_reports_keeps_its_win_after_the_deadline(self) -> None:
         for pay in ([step("pay"), progress(3)], [children("pay", 1, outcomes=True)],

@@ -15,7 +15,7 @@ BROKEN = 500, {}, {"error": "broken", "code": "internal"}
 @also(plain=True)
 class Stopping(FlowScenario):
     def own_saga(self, **queue_options: object) -> None:
-        self.own_app(**queue_options).settings["sagas"] = {"workflow": {}}
+        self.own_app(**queue_options).settings["sagas"] = {"workflow": {"compensates": False}}
 
     def test_a_shutdown_finishes_a_step_with_its_inner_steps_and_starts_no_other(self) -> None:
         flow = self.own_app().submit(nest("pay", step("a", gate="go"), step("b")), step("ship"))
@@ -109,7 +109,7 @@ class Stopping(FlowScenario):
 
 class InterruptibleScenario(FlowScenario):
     def setUp(self) -> None:
-        self.own_app().settings["sagas"] = {"workflow": {}}
+        self.own_app().settings["sagas"] = {"workflow": {"compensates": False}}
         self.app.tasks["workflow"]["interruptible"] = True
 
     def assert_hook_sees(self, flow: Flow, steps: list[str], uncertain: list[str]) -> None:
@@ -235,7 +235,7 @@ class StepTimeouts(FlowScenario):
 class StubbornSteps(FlowScenario):
     def test_a_step_that_will_not_stop_ends_the_attempt_without_a_fallback(self) -> None:
         for work in ({"graceMs": 0}, {"processes": 1, "concurrency": 1}):
-            self.own_app().settings["sagas"] = {"workflow": {}}
+            self.own_app().settings["sagas"] = {"workflow": {"compensates": False}}
             self.app.tasks["workflow"]["retries"] = 0
             card = step("card", "deaf", timeoutMs=20, retries=1)
             flow = self.submit(attempt([card], [step("wallet")]))
@@ -245,7 +245,7 @@ class StubbornSteps(FlowScenario):
             self.assertEqual(flow.effects(), ["card"])
 
     def test_no_retry_runs_beside_it_and_its_late_value_reaches_the_hook(self) -> None:
-        self.own_app().settings["sagas"] = {"workflow": {}}
+        self.own_app().settings["sagas"] = {"workflow": {"compensates": False}}
         self.app.work(graceMs=100)
         card = step("card", "deaf", timeoutMs=20)
         branches = [] if self.plain else [[together([card], [step("b", "declined")])],

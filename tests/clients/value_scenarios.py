@@ -153,4 +153,5 @@ class Handlers(ModuleScenario):
         self.broker.call(f"{self.job_path('begun')}/signals/go", {"value": None})
         self.assertEqual(self.finished("begun")["result"], ["7"])
         self.enqueue("order", "new")
-        self.assertRegex(self.finished("new")["lastError"], "would arrive as str|no option lifo")
+        self.assertRegex(eventually(lambda: self.broker.job(self.queue, "new")["lastError"]),
+                         "CodeError.*(would arrive as str|no option lifo)")

@@ -60,7 +60,7 @@ const approve = app.task('approve', { queue }, async ({ n }) => {
     if (error.status !== 409) throw error; // a resent signal can arrive after the order's end
   }
 });
-const order = app.workflow('order', { queue, errors: [Declined] }, async ({ n }, job) => {
+const order = app.workflow('order', { queue }, async ({ n }, job) => {
   try {
     await job.step('card', () => {
       effect(n, 'card');

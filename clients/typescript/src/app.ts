@@ -59,8 +59,6 @@ export interface AppOptions<Track extends boolean = false> extends TransportOpti
   scheduleRetentionMs?: Duration;
   /** The default writes warnings and errors to standard error. */
   logger?: Logger;
-  /** If false, only `job.race` withdraws a losing `receive`, and `Promise` stays untouched. */
-  guessRaces?: boolean;
   /** Stores what the handlers of tracked jobs log through `console` or `storePinoLine`, with each job. */
   storeLogs?: boolean;
   /** Options for every task and workflow that does not give its own. */
@@ -105,7 +103,6 @@ const APP: Table<AppOptions> = {
   name: 'string',
   scheduleRetentionMs: 'ms',
   logger: 'other',
-  guessRaces: 'boolean',
   storeLogs: 'boolean',
   taskDefaults: 'object',
 };
@@ -135,12 +132,10 @@ export class App<Track extends boolean = false> {
     const registry: Registry = new Registry(name, () => producer, warnOnce(log));
     const transport = new Transport(toSettings(url, options), Tokens.from(options.token), log);
     const producer = new Producer(transport, registry, options, log);
-    const warnOfGuess = options.guessRaces === false ? undefined : warnOnce(log);
     this.#parts = {
       registry,
       producer,
       log,
-      warnOfGuess,
       storesLogs: options.storeLogs,
       ownership: { owner: name, retentionMs: Math.ceil(retentionMs) },
     };

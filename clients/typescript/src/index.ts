@@ -1,11 +1,12 @@
 export { App, type AppOptions, type EmbeddedWorker } from './app.js';
-export type { Json, NotJson, Saved, Schema } from './base/arguments.js';
+export type { Json, NotJson, Saved, Schema, StepValue } from './base/arguments.js';
 export type { Duration, Time } from './base/durations.js';
 export {
   ArgumentError,
   BrokerError,
   BufferFullError,
   ChildFailedError,
+  CodeError,
   IdConflictError,
   isSuspension,
   JobFailedError,
@@ -63,6 +64,7 @@ export type { FailedJob, FailureHook, HookOptions, InvokedChild } from './jobs/h
 export type {
   Call,
   Children,
+  ChildrenOptions,
   JobSteps,
   JoinOptions,
   ProgressOptions,
@@ -70,6 +72,7 @@ export type {
   ReceivedMessage,
   Signal,
   StepOptions,
+  Values,
   WaitOptions,
   Winner,
 } from './jobs/steps/api.js';

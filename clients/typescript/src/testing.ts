@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import type { App } from './app.js';
 import type { Duration } from './base/durations.js';
-import { BrokerError, checkRange, JobFailedError, QueenError } from './base/errors.js';
+import { BrokerError, checkRange, type CodeError, JobFailedError, QueenError } from './base/errors.js';
 import { checkOptions, limitArguments, toMs, type Table } from './base/options.js';
 import { internalsOf, type Internals } from './client/internals.js';
 import type { Attempt } from './jobs/attempt.js';
@@ -116,6 +116,8 @@ class Capture {
   readonly #paused = new Set<string>();
   /** The milliseconds that have been skipped. */
   #time = 0;
+  /** The error with which the run in progress must reject. */
+  #codeError?: CodeError;
 
   constructor(app: Internals, eager: boolean) {
     const { producer } = app;
@@ -148,7 +150,7 @@ class Capture {
   /**
    * Runs the waiting jobs and those that they enqueue, one at a time, through the schemas, middleware and retries.
    * It skips delays, but a job that is postponed or given a delay meanwhile waits for the next call. So do the
-   * jobs that `Throttled` holds. It also runs the failure hooks.
+   * jobs that `Throttled` holds. It also runs the failure hooks. If a job meets a `CodeError`, it rejects with that.
    */
   async run(options: RunOptions = {}): Promise<void> {
     const { throwOnFailure = true } = checkOptions('run', options, RUN);
@@ -178,6 +180,7 @@ class Capture {
   skip(duration: Duration): void {
     const durationMs = toMs('the duration of skip', duration);
     checkRange('durationMs', durationMs, 0, Number.MAX_SAFE_INTEGER);
+    for (const job of this.enqueued) this.#steps.get(job)!.noteJoins();
     this.#time += durationMs;
     for (const job of this.enqueued) this.#steps.get(job)!.wake();
   }
@@ -489,6 +492,7 @@ class Capture {
     else if (!isFinished(job))
       this.#recordNotice(Object.assign(job, { state: 'cancelled', waitsFor: undefined }), 'cancelled');
     if (wasOpen) this.#steps.get(job)!.stopOwned();
+    this.#steps.get(this.#parents.get(job) ?? job)!.noteJoins();
     for (const child of this.#childrenOf(job)) this.#cancel(child);
   }
 
@@ -550,9 +554,13 @@ class Capture {
       }
       job.state = states.length === 0 ? 'waiting' : (states.find((state) => state !== 'completed') ?? 'completed');
       this.#entities.follow(job);
+      this.#steps.get(this.#parents.get(job) ?? job)!.noteJoins();
     };
     this.#runs.set(job, run());
-    return this.#runs.get(job)!;
+    await this.#runs.get(job);
+    const error = this.#codeError;
+    this.#codeError = undefined;
+    if (error) throw error;
   }
 
   #deliver(captured: CapturedJob, subscription: Subscription): Promise<CapturedJob['state']> {
@@ -571,6 +579,7 @@ class Capture {
       followers: (job) => this.enqueued.slice(this.enqueued.indexOf(job) + 1).filter(mayJoin),
       add: (item) => this.#add(item),
       recordNotice: (...ending) => this.#recordNotice(...ending),
+      recordCodeError: (error) => (this.#codeError ??= error),
     };
     return new CapturedDelivery(access, subscription).run(captured);
   }

@@ -34,7 +34,7 @@ def fulfil(order: UUID) -> None:
     job.progress(100)
 
 
-@fulfil.on_failure
+@fulfil.on_failure(compensates=True)
 def undo_fulfilment(job: FailedJob) -> None:
     """Compensates for the steps that have finished, also after a cancellation or a crash."""
     row = Order.objects.filter(id=job.args["order"])

@@ -253,7 +253,7 @@ for name, declared in settings.get("declare", {}).items():
 if settings.get("onFailure"):
     app.on_failure(failure_hook("app"))
 for name, options in settings.get("sagas", {}).items():
-    (TASKS[name].on_failure(**options) if options else TASKS[name].on_failure)(programs.compensate)
+    TASKS[name].on_failure(programs.compensate, **options)
 if settings.get("startGate"):
     app.on_start(hold_start)
 if settings.get("middleware"):

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import * as library from 'queen-broker'; // the released one lacks some names
 import { emit } from './emit.mjs';
 
-const { PermanentError, Postpone, StepError, StepTimeoutError } = library;
+const { PermanentError, Postpone, StepTimeoutError } = library;
 const isSuspension = library.isSuspension ?? ((error) => error.name === 'Suspended');
 
 export const SETTINGS = JSON.parse(process.env.SETTINGS);
@@ -33,7 +33,6 @@ function label(error) {
   if (error instanceof Declined) return `Declined ${error.message} ${error.code}`;
   if (error.name === 'ChildFailedError') return `${error.name} ${error.state}`;
   if (error.constructor === StepTimeoutError) return 'StepTimeoutError';
-  if (error instanceof StepError && error.message.includes('taken')) return 'StepError taken';
   return `${error.name} ${error.message}`.slice(0, 300);
 }
 
@@ -248,7 +247,9 @@ class Interpreter {
         .filter((n) => !(node.shrinks && existsSync(counter(this.id, `${name}/${n}`))))
         .map((n) => this.child(node, name, n));
     };
-    const done = await this.entry('children', name, node.lazy ? calls : calls().values(), node.options);
+    // A released library always allows failures.
+    const options = this.job.all && !node.raises ? { allowFailures: true, ...node.options } : node.options;
+    const done = await this.entry('children', name, node.lazy ? calls : calls().values(), options);
     if (!node.outcomes) {
       if (node.strict && done.failed) throw new PermanentError(`${done.failed} failed`);
       return [done.total, done.completed, done.failed];
@@ -261,7 +262,8 @@ class Interpreter {
     return outcomes;
   }
 
-  child({ task = 'row', program, shares, childOptions, equal, dead = [] }, name, n) {
+  child({ task = 'row', program, shares, childOptions, equal, dead = [], unsendable }, name, n) {
+    if (unsendable) return TASKS[task].call({ parent: this.id, name: new Set([name]) });
     const args = program
       ? { program, key: shares && this.id }
       : { parent: this.id, name, n: equal ? 0 : n, fails: dead.includes(n) };
@@ -336,21 +338,36 @@ class Interpreter {
     return this.block(existsSync(counter(this.id, node.gate)) ? node.new : node.old, suffix);
   }
 
+  rewritten(branches, suffix) {
+    return existsSync(counter(this.id, 'rewritten')) && this.functions({ branches }, suffix);
+  }
+
   together({ branches }, _, suffix) {
+    const functions = this.rewritten(branches, suffix);
+    if (functions) return this.job.all(`all${suffix}`, functions).then(Object.values);
     return Promise.all(branches.map((each) => this.block(each, suffix)));
   }
 
-  async first({ branches }, name, suffix) {
-    const functions = Object.entries(branches).map(([key, body]) => [key, () => this.block(body, suffix)]);
-    const winner = await this.entry('race', name, Object.fromEntries(functions));
+  functions({ branches }, suffix) {
+    return Object.fromEntries(Object.entries(branches).map(([key, body]) => [key, () => this.block(body, suffix)]));
+  }
+
+  async first(node, name, suffix) {
+    const winner = await this.entry('race', name, this.functions(node, suffix));
     return [winner.name, winner.value];
   }
 
-  race({ branches, direct }, _, suffix) {
-    // An async function would go on awaiting its receive after the race.
-    const receive = ([{ name, topics, options }]) =>
-      this.job.receive(name + suffix, topics, options).then(({ topic, value }) => [[topic, value]]);
-    const start = (branch) => (direct && branch[0].op === 'receive' ? receive(branch) : this.block(branch, suffix));
-    return Promise.race(branches.map((each, index) => start(each).then((values) => [index, values])));
+  every(node, name, suffix) {
+    return this.job.all(name, this.functions(node, suffix));
+  }
+
+  async enqueue(_, name) {
+    await TASKS.row.enqueue({ parent: this.id, name, n: 0 });
+  }
+
+  race({ branches }, _, suffix) {
+    const functions = this.rewritten(branches, suffix);
+    if (functions) return this.job.race(`race${suffix}`, functions).then(({ name, value }) => [Number(name), value]);
+    return Promise.race(branches.map((each, index) => this.block(each, suffix).then((values) => [index, values])));
   }
 }

@@ -15,9 +15,9 @@ from contextlib import suppress
 from datetime import datetime, timezone
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
-from queen_broker import PermanentError, Postpone, StepError, StepTimeoutError, current_job
+from queen_broker import PermanentError, Postpone, StepTimeoutError, current_job
 
 SETTINGS = json.loads(os.environ["SETTINGS"])
 TASKS = {}  # the driver declares them
@@ -29,6 +29,11 @@ class Declined(Exception):
     def __init__(self, message, code):
         super().__init__(message)
         self.code = code
+
+
+class Point(NamedTuple):
+    x: int
+    y: int
 
 
 class Bug(Exception):
@@ -59,8 +64,6 @@ def label(error):
         return f"ChildFailedError {error.state}"
     if type(error) is StepTimeoutError:
         return "StepTimeoutError"
-    if isinstance(error, StepError) and "taken" in str(error):
-        return "StepError taken"
     return f"{type(error).__name__} {error}"[:300]
 
 
@@ -239,7 +242,7 @@ class Interpreter:
             return work if self.is_async else complete(work)
 
         value = await self.entry("step", name, function, **to_python(node.get("options", {})))
-        if isinstance(value, tuple):
+        if isinstance(value, Point):
             return "not the JSON form"
         return len(value) if "size" in node else value
 
@@ -284,7 +287,7 @@ class Interpreter:
             await self.cancel()
         if "size" in node:
             return "x" * node["size"]
-        return {"unstorable": object(), "native": (1, 2)}.get(outcome, f"{name}#{n}")
+        return {"unstorable": object(), "native": Point(1, 2)}.get(outcome, f"{name}#{n}")
 
     async def op_sleep(self, node, name, _):
         if "until" in node:
@@ -316,8 +319,11 @@ class Interpreter:
             return [self.child(node, name, n) for n in range(node["count"])
                     if not (node.get("shrinks") and counter(self.id, f"{name}/{n}").exists())]
 
+        options = to_python(node.get("options", {}))
+        if hasattr(self.job, "all") and not node.get("raises"):  # a released library always allows
+            options["allow_failures"] = True
         done = await self.entry("children", name, calls if node.get("lazy") else iter(calls()),
-                                **to_python(node.get("options", {})))
+                                **options)
         if not node.get("outcomes"):
             if node.get("strict") and done.failed:
                 raise PermanentError(f"{done.failed} failed")
@@ -333,6 +339,8 @@ class Interpreter:
     def child(self, node, name, n):
         options = to_python(node.get("childOptions", {}).get(str(n), {}))
         task = TASKS[node.get("task", "row")].options(**options)
+        if node.get("unsendable"):
+            return task.call(parent=self.id, name={name})
         if "program" in node:
             return task.call(program=node["program"], key=self.id if node.get("shares") else None)
         return task.call(parent=self.id, name=name, n=0 if node.get("equal") else n,
@@ -405,10 +413,20 @@ class Interpreter:
         self.branches += tasks
         return tasks
 
+    def rewritten(self, node: dict, suffix: str) -> dict[str, Any] | None:
+        branches = {str(index): each for index, each in enumerate(node["branches"])}
+        is_rewritten = counter(self.id, "rewritten").exists()
+        return self.functions({"branches": branches}, suffix) if is_rewritten else None
+
     async def op_together(self, node, _, suffix):
+        if functions := self.rewritten(node, suffix):
+            return list((await self.call("all", "all" + suffix, functions)).values())
         return await asyncio.gather(*self.start(node, suffix))
 
     async def op_race(self, node, _, suffix):
+        if functions := self.rewritten(node, suffix):
+            name, value = await self.call("race", "race" + suffix, functions)
+            return [int(name), value]
         tasks = self.start(node, suffix)
         done, losers = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         for task in losers if node.get("cancel") else ():
@@ -416,12 +434,21 @@ class Interpreter:
         winner = min(map(tasks.index, done))
         return [winner, tasks[winner].result()]
 
-    async def op_first(self, node: dict, name: str, suffix: str) -> list[object]:
+    def functions(self, node: dict, suffix: str) -> dict[str, Any]:
         def branch(body: list[dict]) -> object:
             return self.block(body, suffix) if self.is_async else complete(self.block(body, suffix))
 
-        branches = {key: partial(branch, body) for key, body in node["branches"].items()}
-        return list(await self.entry("race", name, branches))
+        return {key: partial(branch, body) for key, body in node["branches"].items()}
+
+    async def op_first(self, node: dict, name: str, suffix: str) -> list[object]:
+        return list(await self.entry("race", name, self.functions(node, suffix)))
+
+    async def op_every(self, node: dict, name: str, suffix: str) -> object:
+        return await self.call("all", name, self.functions(node, suffix))
+
+    async def op_enqueue(self, _: dict, name: str, __: str) -> None:
+        args = {"parent": self.id, "name": name}
+        await TASKS["row"].enqueue_async(**args) if self.is_async else TASKS["row"].enqueue(**args)
 
     async def op_limit(self, node, _, suffix):
         try:

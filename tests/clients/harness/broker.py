@@ -46,6 +46,19 @@ class Broker(support.broker.Broker):
             where queue = '{queue}' and job_id = '{job_id}';
         end $$""")
 
+    def age(self, queue: str, job_ids: list[str], ms: int) -> None:
+        """Moves the times of the jobs' waits and events into the past."""
+        self.sql(f"""do $$ declare j queen.jobs; age interval := '{ms} ms'; begin
+            foreach j in array (select queen._lock_jobs(q, array{job_ids}::text[])
+                                from queen.queues q where q.name = '{queue}') loop
+                update queen.job_steps set at = at - age, started_at = started_at - age,
+                    deadline = deadline - age, woke_at = woke_at - age where run_id = j.run_id;
+                update queen.job_children set ended_at = ended_at - age where run_id = j.run_id;
+                update queen.log_timers set deliver_at = deliver_at - age
+                where queue = '{queue}' and timer_key = j.timer_key;
+            end loop;
+        end $$""")
+
     def configure(self, queue, **options):
         self.call("configure", {"queue": queue, "options": options})
 

@@ -102,6 +102,13 @@ class Application:
             outcome = self.client.capture("run")
             assert "error" not in outcome, outcome
 
+    def pass_time(self, ms: int, flows: list["Flow"]) -> None:
+        """Lets time pass, and runs nothing. With a broker, only these jobs notice it."""
+        if self.captured:
+            self.client.capture("skip", ms=ms)
+        else:
+            self.broker.age(self.queue, [flow.id for flow in flows], ms)
+
     def skip(self, ms):
         self.client.capture("skip", ms=ms)
         self.run()
@@ -185,6 +192,22 @@ class Flow:
         assert status["state"] == state, (status, self.app.events.of(self.id)[-20:])
         return status
 
+    def code_error(self) -> str:
+        """Waits until the job is postponed for an error in its code, and returns that error."""
+        if self.app.captured:
+            outcome = self.app.client.capture("run")
+            assert outcome.get("error") == "CodeError", outcome
+            return outcome["text"]
+        status = eventually(lambda: (status := self.status()).get("lastError") and status)
+        assert status["state"] not in FINISHED and "CodeError" in status["lastError"], status
+        return status["lastError"]
+
+    def deploy(self, gate: str) -> "Flow":
+        """Changes the code of a postponed job, and ends its delay."""
+        self.open(gate)
+        self.call("retry")
+        return self
+
     def result(self):
         return self.finished("completed")["result"]
 
@@ -193,10 +216,9 @@ class Flow:
 
 
 @functools.cache
-def _shared(plain, captured, guesses):
+def _shared(plain, captured):
     app = Application(plain=plain, captured=captured)
     atexit.register(app.close)
-    app.settings["appOptions"] = {} if guesses else {"guessRaces": False}
     ordered = app.queue + "-ordered"
     app.tasks["ordered"] = {**app.tasks["workflow"], "queue": ordered}
     app.settings["queues"] = {ordered: {"ordering": "partition", "ackMode": "individual"}}
@@ -209,12 +231,11 @@ class FlowScenario(unittest.TestCase):
 
     plain = False
     captured = False
-    guesses = True
     maxDiff = None
 
     @functools.cached_property
     def app(self):
-        app = _shared(self.plain, self.captured, self.guesses)
+        app = _shared(self.plain, self.captured)
         if self.captured:
             app.client.capture("clear")
         return app

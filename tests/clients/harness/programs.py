@@ -69,6 +69,8 @@ def children(name, count, **fields):
     Child n returns 2n, unless it has a `program`. `task` and `childOptions` (by n) make its call.
     shares: A child's program has the events and gates of its parent.
     dead: These children die until the gate `fixed` opens. With `strict`, the handler then fails.
+    raises: Leaves out the option that allows failures.
+    unsendable: The task rejects the arguments.
     lazy: Passes a function. `shrinks` omits the children that have run, and `equal` makes n zero.
     """
     return op("children", name=name, count=count, **fields)
@@ -90,18 +92,31 @@ def collect(*body: object, wraps: str | None = None) -> dict[str, object]:
 
 
 def together(*branches):
+    """`gather` or `Promise.all`. It becomes `job.all` when the gate `rewritten` opens."""
     return op("together", branches=branches)
 
 
-def race(*branches, cancel=None, direct=None):
-    """Its value is [winner, values]. With `cancel`, Python cancels the losers. With `direct`,
-    JavaScript races a branch's only receive without an async function around it."""
-    return op("race", branches=branches, cancel=cancel, direct=direct)
+def race(*branches, cancel=None):
+    """Its value is [winner, values]. With `cancel`, Python cancels the losers.
+
+    It becomes `job.race` when the gate `rewritten` opens.
+    """
+    return op("race", branches=branches, cancel=cancel)
 
 
 def first(name: str, **branches: object) -> dict[str, object]:
     """`job.race`. Its value is [winner, values]."""
     return op("first", name=name, branches=branches)
+
+
+def every(name: str, **branches: object) -> dict[str, object]:
+    """`job.all`. Its value has the values of each branch by its name."""
+    return op("every", name=name, branches=branches)
+
+
+def enqueue(name: str) -> dict[str, object]:
+    """Enqueues a job of `row` where it stands."""
+    return op("enqueue", name=name)
 
 
 def choose(on, cases):

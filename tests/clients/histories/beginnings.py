@@ -62,8 +62,7 @@ def begin_saga(app: Application, release: str) -> None:
     app.add_saga()
     pay = invoke("pay", task="child", program=[step("wallet")], shares=True)
     program = [attempt([step("card", "declined")], [pay]),
-               race([receive("early", "vote")], [step("quick")], direct=True), nap(),
-               receive("late", "vote", 0)]
+               race([receive("early", "vote")], [step("quick")]), nap(), receive("late", "vote", 0)]
     worker = _start(app, release, {"saga": ("workflow", program)})
     app.events.wait("reached", job="saga", name="nap")
     _await_suspension(app, "saga")

@@ -136,11 +136,9 @@ class Attributes(unittest.TestCase):
                 self.check("_ready", True, asyncio_internals.has_ready_callback, self.loop,
                            ContextVar("any"), 1)
 
-    def test_a_task_whose_callbacks_are_hidden_is_not_awaited(self):
-        for task in SimpleNamespace(), SimpleNamespace(_callbacks=[print]):
-            warn_of_change.cache_clear()
-            with self.subTest(task):
-                self.check("_callbacks", False, asyncio_internals.is_awaited, task)
+    def test_a_future_whose_callbacks_are_hidden_has_no_thread(self):
+        self.check("_callbacks", None, asyncio_internals.awaited_thread,
+                   self.future(_callbacks=[print], _children=[]))
 
     def test_a_task_that_hides_what_it_waits_for_has_no_thread(self):
         self.check("_fut_waiter", None, asyncio_internals.awaited_thread,

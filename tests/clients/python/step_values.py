@@ -121,29 +121,6 @@ class StepValues(unittest.TestCase):
         self.jobs.run()
         self.assertEqual(handle.result(), "a.csv")
 
-    def test_a_loser_that_is_awaited_again_and_a_background_task_get_messages(self) -> None:
-        ways = [lambda task: task, asyncio.gather, asyncio.shield,
-                lambda task: asyncio.wait([task]), lambda task: asyncio.wait_for(task, 3600)]
-
-        @self.app.workflow()
-        async def flow(way: int) -> list[str]:
-            job = current_job()
-            background = asyncio.create_task(job.receive_async("background", "note"))
-            vote, *sleeps = map(asyncio.create_task, [
-                job.receive_async("vote", "vote"), job.sleep_async("short", 0),
-                job.sleep_async("long", 3600)])
-            await asyncio.wait([vote, *sleeps], return_when=asyncio.FIRST_COMPLETED)
-            await job.sleep_async("pause", 0)
-            await ways[way](vote)
-            return [background.result().value, vote.result().value]
-
-        for way in range(len(ways)):
-            handle = flow.enqueue(way)
-            self.jobs.run()
-            handle.send("note", "first")
-            handle.send("vote", "second")
-            self.assertEqual(handle.result(), ["first", "second"])
-
     def test_a_task_group_does_not_repeat_the_sibling_of_a_failed_step(self) -> None:
         has_failed = threading.Event()
 

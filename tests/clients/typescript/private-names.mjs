@@ -38,8 +38,8 @@ function assertOneWarning({ warnings }, pattern) {
 }
 
 const registerOpenTelemetry = (parts) => `globalThis[Symbol.for('opentelemetry.js.api.1')] = ${parts};`;
-const RECEIVE = `await job.step('send', () => app.job(job.queue, job.jobId).send('topic', 'message'));
-  return (await job.receive('first', 'topic')).value;`;
+const CATCH = `class Declined extends Error {}
+  return job.step('card', () => Promise.reject(new Declined())).catch((error) => error instanceof Error);`;
 const STEP = "return job.step('step', () => 1);";
 
 export default function () {
@@ -76,13 +76,11 @@ export default function () {
     assert.deepEqual([results, warnings], [[1, 1], []]);
   });
 
-  for (const setUp of ['Object.freeze(Promise);', 'delete Promise.any;']) {
-    it(`receives messages after ${setUp}`, async (t) => {
-      const ran = await runJobs(t, setUp, RECEIVE);
-      assert.deepEqual(ran.results, ['message', 'message']);
-      assertOneWarning(ran, /Promise\.(race|any) cannot be wrapped/);
-    });
-  }
+  it('copies a saved error if Error cannot be extended', async (t) => {
+    const ran = await runJobs(t, 'Object.preventExtensions(Error);', CATCH);
+    assert.deepEqual(ran.results, [true, true]);
+    assertOneWarning(ran, /instanceof Declined is false/);
+  });
 
   it('stops gracefully if process.kill is read-only', async (t) => {
     const folder = createFolder(t, LIBRARY);

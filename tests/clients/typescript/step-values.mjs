@@ -43,10 +43,10 @@ export default function () {
     assert.deepEqual([result, warnings], [[402, false], []]);
   });
 
-  it('warns of an unlisted class once, and of a dropped property when it is read', async () => {
+  it('warns of a dropped property when it is read', async () => {
     const { warnings } = await caught({}, (error) => [error.config, error.response.headers]);
-    assert.equal(warnings.length, 3);
-    assert.match(warnings.join(), /instanceof HttpError is false.*has no config; catch.*has no response.headers/);
+    assert.equal(warnings.length, 2);
+    assert.match(warnings.join(), /has no config; catch.*has no response.headers/);
   });
 
   it('does not retry a step after an error in noRetryOn', async (t) => {
@@ -65,35 +65,37 @@ export default function () {
     assert.equal(await handle.result(), true);
   });
 
-  it('gives messages to a loser that is awaited again, and to a callback', async () => {
-    const ways = [(it) => it, (it) => Promise.any([it]), (it) => Promise.all([it]), (it) => it.finally(() => 0)];
-    const app = new App('http://127.0.0.1:1');
-    const jobs = capture(app);
-    const flow = app.workflow('flow', {}, async ({ way }, job) => {
-      let noted;
-      const [note, vote] = ['note', 'vote'].map((name) => job.receive(name, name));
-      note.then(({ value }) => (noted = value));
-      await Promise.race(new Set([note, vote, job.sleep('short', 0), job.sleep('long', '1h')]));
-      await job.sleep('pause', 0);
-      await ways[way](vote);
-      return [noted, (await vote).value];
+  it('keeps sets and maps, wherever they are', async () => {
+    const value = () => ({ none: undefined, ids: new Set([1, new Map([[7, new Set()]])]), list: [{}, new Map()] });
+    const { state, lastError } = await run({ retries: 0 }, async (_, job) => {
+      assert.deepStrictEqual(await job.step('nested', value), { ids: value().ids, list: value().list });
+      assert.deepStrictEqual(await job.step('dates', () => new Set([new Date(0)])), new Set([new Date(0).toJSON()]));
+      await job.sleep('pause', 1000);
     });
-    for (const way of ways.keys()) {
-      const handle = await flow.enqueue({ way });
-      await jobs.run();
-      await handle.send('note', 'first');
-      await handle.send('vote', 'second');
-      assert.deepEqual(await handle.result(), ['first', 'second']);
-    }
+    assert.equal(state, 'completed', lastError);
   });
 
-  it('leaves other races as they are', async () => {
-    await run({}, () => undefined);
-    class Custom extends Promise {}
-    assert.ok(Custom.race([1]) instanceof Custom);
-    assert.equal(await Promise.race([Promise.resolve(1), 2]), 1);
-    await assert.rejects(Promise.race(7), TypeError);
-    await assert.rejects(Promise.any([]), AggregateError);
+  it('matches a saved error by the names of its classes, and gives it their methods', async () => {
+    class Declined extends HttpError {
+      get isFinal() {
+        return true;
+      }
+    }
+    class Other extends Error {}
+    const { result, warnings } = await run({}, async (_, job) => {
+      const saved = await job.step('card', () => Promise.reject(new Declined())).catch((each) => each);
+      await job.sleep('pause', 1000);
+      return [...[HttpError, Declined, Error, Other, TypeError].map((each) => saved instanceof each), saved.isFinal];
+    });
+    assert.deepEqual([result, warnings], [[true, true, true, false, false, true], []]);
+    assert.deepEqual([new Other() instanceof HttpError, null instanceof Error], [false, false]);
+  });
+
+  it("patches no method of Promise, and needs compensates for a workflow's hook", async () => {
+    await run({}, (_, job) => job.receive('vote', 'vote'));
+    assert.match(`${Promise.race}${Promise.any}`, /race.*native code.*any.*native code/);
+    const flow = new App('http://127.0.0.1:1').workflow('flow', {}, () => undefined);
+    assert.throws(() => flow.onFailure(() => undefined), /needs { compensates: true }/);
   });
 
   it('names the remedy for arguments that have become invalid', async () => {

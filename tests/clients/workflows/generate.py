@@ -63,6 +63,7 @@ class _Generator:
         self.random = random.Random(seed)
         self.options, self.branches, self.tick = options, options.branches, options.tick
         self.is_gentle = "withdraw" in options.disturbances
+        self.has_forked = False
         self.numbers = itertools.count(1)
         self.budget = self.random.randint(5, 14)
 
@@ -147,7 +148,8 @@ class _Generator:
         kinds = {self.step: 6, self.sleep: waits, self.wait: 2 * waits, self.children: waits / 2,
                  self.bug: 0 if place.in_step or place.in_branch else 1,
                  self.timed_step: 0.8, self.invoke: waits / 2}
-        if not place.in_branch and place.suffixes == ("",):
+        # The branches of an earlier fork may still run, and no work may begin beside a receive.
+        if not (place.in_branch or self.has_forked) and place.suffixes == ("",):
             kinds[self.inbox] = waits
         if self.options.limits and not place.in_branch:
             kinds[self.limit] = 0.8
@@ -195,23 +197,23 @@ class _Generator:
                       timeoutMs=STEP_TIMEOUT, retries=self.random.choice([None, 1]))
 
     def invoke(self, place: _Place) -> dict:
-        return p.invoke(self.name("i"), dead=[1] * self.chance(0.5 if place.caught else 0.1))
+        return p.invoke(self.name("i"), dead=[1] * self.chance(0.5 if place.caught else 0.1),
+                        options={"cancelOnTimeout": not place.in_branch and self.chance(0.5)})
 
     def inbox(self, place: _Place) -> dict:
         """Receives that must get their messages in order, after some that must get none."""
         topics = [f"t{next(self.numbers)}" for _ in range(self.random.randint(1, 2))]
-        body, direct = [], self.case.seed % 3 > 0
+        body = []
         if self.chance(0.3):
             body.append(p.attempt([p.receive(self.name("r"), topics, self.duration())]))
-        if self.branches and self.chance(0.6):
-            body.append(p.race([p.receive(self.name("r"), topics, NEVER)],
-                               [p.sleep(self.name("z"), self.tick)], cancel=self.chance(0.3),
-                               direct=direct))
+        if self.chance(0.6):
+            body.append(p.first(self.name("f"), lost=[p.receive(self.name("r"), topics, NEVER)],
+                                won=[p.sleep(self.name("z"), self.tick)]))
         body.append(p.step(trigger := self.name("s"), delayMs=20))
         messages = [(self.random.choice(topics), self.name("m"))
                     for _ in range(self.random.randint(1, 3))]
         self.case.messages[trigger] = messages
-        if direct:  # the job only waits, while the race's loser is its newest receive
+        if self.case.seed % 3:  # the job only waits, while the race's loser is its newest receive
             body.append(p.sleep(f"after {trigger}", self.tick))
         for message in messages:
             body += [{**p.receive(self.name("r"), topics, TEN_YEARS), "gets": message},
@@ -254,9 +256,6 @@ class _Generator:
         else:
             on = self.wait(place, signals)
         cases = {each: self.block(place.inner(), 1, 1) for each in signals}
-        for signal in signals if self.chance(0.25) else ():
-            again = {**p.wait(self.name("w"), NEVER, [signal]), "taken": True}
-            cases[signal].append(p.attempt([again]))
         return p.choose(on, cases)
 
     def limit(self, _):
@@ -293,6 +292,7 @@ class _Generator:
         return p.loop(2, *self.block(place.inner(suffixes=suffixes, depth=place.depth + 2)))
 
     def fork(self, place, **changes):
+        self.has_forked = True
         inner = place.inner(in_branch=True, **changes)
         return [self.block(inner) for _ in range(self.random.choice([2, 2, 3]))]
 
@@ -300,6 +300,7 @@ class _Generator:
         return p.together(*self.fork(place))
 
     def timers(self, place):
+        self.has_forked = True
         return p.together(*([self.sleep(place), self.step(place.inner(in_branch=True))]
                             for _ in range(2)))
 

@@ -8,7 +8,7 @@ from collections import defaultdict
 from .generate import NEVER, STEP_TIMEOUT
 from .reference import allows, entries
 
-ERRORS = ("Declined", "PermanentError", "StepTimeoutError", "StepError taken", "StepOverrunError",
+ERRORS = ("Declined", "PermanentError", "StepTimeoutError", "StepOverrunError",
           "ChildFailedError cancelled")
 VALUES = ("value", "pause", "withdraw", "late")
 """The outcomes with which a step's function returns."""
@@ -324,7 +324,7 @@ class History:
         for name, node in self.entries.items():
             length = node.get("ms", node.get("until", node.get("options", {}).get("timeoutMs")))
             reached = self.first("reached", name=name)
-            if not ticks or length is None or not reached or node.get("taken") or (
+            if not ticks or length is None or not reached or (
                     node["op"] == "step" or "gets" in node):
                 continue
             deadline = time_of(reached) + length

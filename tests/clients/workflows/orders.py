@@ -23,8 +23,7 @@ def any_of(name: str, one: Program, other: Program) -> Program:
 
 
 def owned(name: str, program: Program, task: str = "child") -> dict[str, object]:
-    options = {"cancelOnTimeout": True}
-    return invoke(name, task=task, program=program, shares=True, options=options)
+    return invoke(name, task=task, program=program, shares=True)
 
 
 class Order:
@@ -74,14 +73,13 @@ class Order:
         program = [step("charge", outcome)]
         for depth in range(self._random.randrange(3)):
             name, call = f"level {depth}", {"task": "child", "program": program, "shares": True}
-            program = self._random.choice([[invoke(name, **call)],
+            program = self._random.choice([[invoke(name, options={"cancelOnTimeout": False}, **call)],
                                            [children(name, 1, strict=self.is_declined, **call)],
                                            any_of(name, program, [sleep(f"{name} ends", DAY)])])
         if self.fate in ("completes", "cancelled", "dies"):
             return program
         options = {"timeoutMs": 1500 if self.fate in ("falls back", "times out") else DAY}
-        if self.fate != "times out":
-            options["cancelOnTimeout"] = True
+        options["cancelOnTimeout"] = self.fate != "times out"
         pay = invoke("pay", task="child", program=program, shares=True, options=options)
         fallback = [step("undo"), step("wallet")]
         if self.fate == "loses a race":  # a workflow that is cancelled in a step never completes
@@ -110,7 +108,6 @@ class Orders(FlowScenario):
     def check(self, seeds: range) -> None:
         app, orders = self.own_app(), list(map(Order, seeds))
         app.add_saga()
-        app.settings["appOptions"] = {"guessRaces": False}
         app.work(concurrency=2 * len(orders))
         for order in orders:
             order.flow = app.submit(*order.program, task=order.task)

@@ -10,17 +10,19 @@ def entries(program, suffix="", within=(), cancellable=False):
     """Yields the names of a program's steps, waits and joins, each with its operation and place."""
     for node in program:
         kind = node["op"]
-        if kind in ("step", "sleep", "wait", "children", "receive", "invoke"):
+        if kind in ("step", "sleep", "wait", "children", "receive", "invoke", "first"):
             yield node["name"] + suffix, {
                 **node, "suffix": suffix, "within": within, "cancellable": cancellable}
         suffixes = [f"{suffix}.{n}" for n in range(node["times"])] if kind == "loop" else [suffix]
         blocks = [node.get(key, ()) for key in ("body", "handler", "always", "old", "new")]
         blocks += [[node["on"]], *node["cases"].values()] if kind == "choose" else []
         step = (node["name"] + suffix,) if kind == "step" else ()
-        for block in [*blocks, *node.get("branches", ())]:
+        blocks += node["branches"].values() if kind == "first" else node.get("branches", ())
+        for block in blocks:
             for each in suffixes:
                 yield from entries(block, each, within + step,
-                                   cancellable or kind == "limit" or node.get("cancel", False))
+                                   cancellable or kind in ("limit", "first")
+                                   or node.get("cancel", False))
 
 
 def allows(case, effects, ending, never, cancelled):
@@ -84,6 +86,9 @@ class _Reference:
             return self.block(node["body"], suffix)
         if kind in ("together", "race"):
             return kind, tuple(self.block(each, suffix) for each in node["branches"])
+        if kind == "first":
+            race = "race", tuple(self.block(each, suffix) for each in node["branches"].values())
+            return "then", race, ("name_winner", tuple(node["branches"]))
         if kind == "attempt":
             caught = "then", self.block(node["body"], suffix), ("catch", self.key(node), suffix)
             return "then", caught, ("always", self.key(node), suffix)
@@ -137,6 +142,9 @@ class _Reference:
             return result
         case = self.constants[key][1]["cases"][str(result[1][0])]
         return "then", self.block(case, suffix), ("prefix", (result[1],))
+
+    def name_winner(self, names, result):
+        return result if result[0] == "error" else ("value", (names[result[1][0]], result[1][1]))
 
     def keep(self, earlier, result):
         return result if result[0] == "error" else earlier
@@ -215,8 +223,6 @@ class _Reference:
             return [("error", "StepTimeoutError")] * (node["options"]["timeoutMs"] < self.never)
         if node["op"] == "sleep":
             return [("value", None)]
-        if node.get("taken"):
-            return [("error", "StepError taken")]
         suffix = node["suffix"]
         names = {each + suffix: each for each in node.get("signals", [node["name"]])}
         early = [each for each in self.case.early if each in names][:1]

@@ -1,7 +1,7 @@
 // What the JavaScript recipes of the manual take for granted. PROVIDER is the port of provider.py.
 import { App, PermanentError } from 'queen-broker';
 
-export const app = new App({ guessRaces: false });
+export const app = new App();
 
 export class CardDeclined extends PermanentError {}
 

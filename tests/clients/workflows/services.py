@@ -12,7 +12,7 @@ from queen_broker import (  # noqa: F401
 )
 
 PORT = int(os.environ["PROVIDER"])
-app = App(guess_races=False)
+app = App()
 
 
 class CardDeclined(PermanentError):

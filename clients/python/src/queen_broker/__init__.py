@@ -12,6 +12,7 @@ from .errors import (
     BrokerError,
     BufferFullError,
     ChildFailedError,
+    CodeError,
     IdConflictError,
     Interrupted,
     JobFailedError,
@@ -31,10 +32,11 @@ from .errors import (
     WaitTimeoutError,
 )
 from .jobs.batch import Batch
-from .jobs.job import Interruption, Job, ReceivedMessage, Signal, current_job
+from .jobs.job import Interruption, Job, current_job
 from .jobs.notices import FailedJob, InvokedChild
 from .jobs.steps.children import ChildOutcome, Children
-from .jobs.steps.races import Winner
+from .jobs.steps.fork import Winner
+from .jobs.steps.waits import ReceivedMessage, Signal
 from .jobs.stored_log import JobLogHandler
 from .protocol.limits import Limit
 from .protocol.message import Call, Debounce, NewJob, Receipt
@@ -43,12 +45,12 @@ from .worker import Worker
 
 __all__ = [
     "App", "ArgumentError", "Batch", "BrokerError", "BufferFullError", "Call", "ChildCounts",
-    "ChildFailedError", "ChildOutcome", "Children", "DeadLetter", "Debounce", "FailedJob",
-    "FoundJob", "Group", "GroupCounts", "IdConflictError", "Interrupted", "Interruption",
-    "InvokedChild", "Job", "JobFailedError", "JobHandle", "JobLogHandler", "JobNotFoundError",
-    "JobState", "JobStatus", "Limit", "ListedJob", "LogLine", "LostResultError", "NewJob",
-    "OutputEntry", "PartialEnqueueError", "PermanentError", "Postpone", "QueenError", "Queue",
-    "QueueCounts", "Receipt", "ReceivedMessage", "Removal", "Retry", "Schedules", "Signal",
+    "ChildFailedError", "ChildOutcome", "Children", "CodeError", "DeadLetter", "Debounce",
+    "FailedJob", "FoundJob", "Group", "GroupCounts", "IdConflictError", "Interrupted",
+    "Interruption", "InvokedChild", "Job", "JobFailedError", "JobHandle", "JobLogHandler",
+    "JobNotFoundError", "JobState", "JobStatus", "Limit", "ListedJob", "LogLine", "LostResultError",
+    "NewJob", "OutputEntry", "PartialEnqueueError", "PermanentError", "Postpone", "QueenError",
+    "Queue", "QueueCounts", "Receipt", "ReceivedMessage", "Removal", "Retry", "Schedules", "Signal",
     "StepError", "StepOverrunError", "StepTimeoutError", "StoredSchedule", "Task", "TaskDefaults",
     "Throttled", "UnavailableError", "UnreadMessage", "ValidationError", "WaitTimeoutError",
     "Winner", "Worker", "WorkerInfo", "__version__", "current_job",

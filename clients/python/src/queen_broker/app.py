@@ -73,14 +73,12 @@ class _Parts:
         token: Token | None = None, tenant: str | None = None, tls: Tls | None = None,
         headers: Mapping[str, str] | None = None, push_timeout: Duration = 30,
         max_buffer_bytes: int = 64 * 2**20, track: bool = False,
-        task_defaults: TaskDefaults | None = None, guess_races: bool = True,
-        store_logs: bool = False,
+        task_defaults: TaskDefaults | None = None, store_logs: bool = False,
     ) -> None:
         self._warnings = Warnings()
         self._task_defaults: dict[str, Any] = {**_TASK_DEFAULTS, **(task_defaults or {})}
         Options("task_defaults", TaskDefaults.__annotations__).check(self._task_defaults)
         self._track = track
-        self._guess_races = guess_races
         self._brokers = Brokers(url, token, tenant, tls, headers)
         self._registry = Registry(
             name, self._warnings, lambda *emitted: self._producer.prepare_emitted(*emitted),
@@ -110,7 +108,6 @@ class App(_Parts):
         BufferFullError.
     track: Tracks every task that does not say `track=False`.
     task_defaults: Options for every task and workflow that does not give its own.
-    guess_races: If False, only `Job.race` withdraws a losing `receive`.
     store_logs: Stores what tracked jobs log to a `JobLogHandler`. A worker needs such a handler.
     """
 
@@ -121,8 +118,7 @@ class App(_Parts):
             token: Token | None = ..., tenant: str | None = ..., tls: Tls | None = ...,
             headers: Mapping[str, str] | None = ..., push_timeout: Duration = ...,
             max_buffer_bytes: int = ..., task_defaults: TaskDefaults | None = ...,
-            guess_races: bool = ..., track: Literal[True],
-            store_logs: bool = ...,
+            track: Literal[True], store_logs: bool = ...,
         ) -> "_TrackingApp": ...
 
         @overload
@@ -131,8 +127,7 @@ class App(_Parts):
             token: Token | None = ..., tenant: str | None = ..., tls: Tls | None = ...,
             headers: Mapping[str, str] | None = ..., push_timeout: Duration = ...,
             max_buffer_bytes: int = ..., task_defaults: TaskDefaults | None = ...,
-            guess_races: bool = ..., track: bool = ...,
-            store_logs: bool = ...,
+            track: bool = ..., store_logs: bool = ...,
         ) -> AnyApp: ...
 
         def __new__(cls, *args: Any, **options: Any) -> Any: ...
@@ -285,7 +280,7 @@ class App(_Parts):
                 is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
                 no_retry_on=fatal, at_most_once=at_most_once, interruptible=interruptible,
                 warnings=self._warnings, find_job=self.job, batch=batch,
-                guesses_races=self._guess_races, resume_priority=resume_priority,
+                resume_priority=resume_priority,
                 check_args=lambda args: task._arguments((), args))
             queues = [queue, *other_queues]
             task: Task[P, R, Any] = Task(names, queues, function, signature, handler, key,
@@ -362,7 +357,7 @@ class App(_Parts):
             handler = Handler(
                 _with_batch(function) if batch else function, inspect.iscoroutinefunction(function),
                 limit("timeout", timeout), retries=retries, backoff=backoff, group=group,
-                warnings=self._warnings, batch=batch, guesses_races=self._guess_races)
+                warnings=self._warnings, batch=batch)
             self._registry.require_no_worker(f"a consumer of queue {queue}")
             self._registry.consumers.append(
                 Subscription(queue, group, handler, start=position, has_batches=bool(batch)))
@@ -385,7 +380,7 @@ class App(_Parts):
                 function, inspect.iscoroutinefunction(function), limit("timeout", timeout),
                 stores_result=True, retries=retries, backoff=backoff,
                 expires=None if expires is None else limit("expires", expires),
-                warnings=self._warnings, find_job=self.job, guesses_races=self._guess_races))
+                warnings=self._warnings, find_job=self.job))
             return function
 
         return declare

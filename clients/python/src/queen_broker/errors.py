@@ -123,8 +123,13 @@ class StepOverrunError(StepTimeoutError):
     """A step has stopped at its timeout. Unlike other StepErrors, this one is retried."""
 
 
+class CodeError(QueenError):
+    """A job is postponed until its code is corrected. Only the test mode raises this error."""
+
+
 class ChildFailedError(JobFailedError, PermanentError):
-    """The child of `Job.invoke` was cancelled or removed, or has died without raising an error."""
+    """A child of `Job.children` has not completed, or that of `Job.invoke` has ended without
+    completing or raising an error."""
 
 
 class Unwind(BaseException):

@@ -42,22 +42,32 @@ export type Json<T> = unknown extends T
           : { [Key in keyof T]: Json<T[Key]> }
         : { [Key in keyof T]: Json<T[Key]> };
 
-/** What `T` is after a trip through JSON, in which a `Date` becomes a string. A missing value becomes `Nothing`. */
-export type Saved<T, Nothing = null> = unknown extends T
+/**
+ * What `T` is after a trip through JSON, in which a `Date` becomes a string. A missing value becomes `Nothing`. With
+ * `InStep`, sets and maps survive.
+ */
+export type Saved<T, Nothing = null, InStep = false> = unknown extends T
   ? T
   : T extends null | undefined
     ? Nothing
     : T extends string | number | boolean | void
       ? T
       : T extends { toJSON(): infer Converted }
-        ? Saved<Converted>
-        : T extends Lossy | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
-          ? NotJson
-          : T extends readonly (infer Item)[]
-            ? Item[] extends T
-              ? Saved<Item>[]
-              : { [Key in keyof T]: Saved<T[Key]> }
-            : { [Key in keyof T]: Saved<T[Key], Extract<T[Key], null | undefined>> };
+        ? Saved<Converted, null, InStep>
+        : [InStep, T] extends [true, ReadonlyMap<infer Key, infer Value>]
+          ? Map<StepValue<Key>, StepValue<Value>>
+          : [InStep, T] extends [true, ReadonlySet<infer Item>]
+            ? Set<StepValue<Item>>
+            : T extends Lossy | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
+              ? NotJson
+              : T extends readonly (infer Item)[]
+                ? Item[] extends T
+                  ? Saved<Item, null, InStep>[]
+                  : { [Key in keyof T]: Saved<T[Key], null, InStep> }
+                : { [Key in keyof T]: Saved<T[Key], Extract<T[Key], null | undefined>, InStep> };
+
+/** What a handler gets from a step whose function returns `T`. */
+export type StepValue<T> = Saved<T, null, true>;
 
 /** A problem without a `kind` is an invalid value. */
 function problemsOf({ path = [], code, keys, expected }: Issue, args: unknown): { field: string; kind?: string }[] {

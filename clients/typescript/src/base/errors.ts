@@ -126,7 +126,12 @@ export class StepOverrunError extends StepTimeoutError {
   }
 }
 
-/** The child of `job.invoke` was cancelled or removed, or has died without throwing an error. */
+/** A job is postponed until its code is corrected. Only the test mode throws this error. */
+export class CodeError extends QueenError {
+  override name = 'CodeError';
+}
+
+/** A child of `job.children` has not completed, or that of `job.invoke` has ended without a result or an error. */
 export class ChildFailedError extends JobFailedError {
   override name = 'ChildFailedError';
 
@@ -229,6 +234,7 @@ fixNames({
   BrokerVersionError,
   BufferFullError,
   ChildFailedError,
+  CodeError,
   EncryptionError,
   IdConflictError,
   JobFailedError,

@@ -5,7 +5,7 @@ import { checkInteger, checkRange, JobFailedError, JobNotFoundError, WaitTimeout
 import { checkOptions, limitArguments, type Table } from '../base/options.js';
 import { requireUnchanged } from '../base/round-trip.js';
 import { MAX_TIMER_MS, now, pause } from '../base/time.js';
-import { currentJob } from '../jobs/current-job.js';
+import { currentJob, requireStep } from '../jobs/current-job.js';
 import type { Call } from '../jobs/steps/api.js';
 import { isEnvelope } from '../jobs/task-queue.js';
 import type { RequestOptions } from '../protocol/http/transport.js';
@@ -216,6 +216,7 @@ export class JobHandle<Result = unknown> {
    */
   async send(topic: string, value?: unknown, options: SendOptions = {}): Promise<boolean> {
     const { id = randomUUID(), start } = checkOptions('send', options, SEND);
+    if (options.id == null) await requireStep('send a message without an id');
     checkName('a topic', topic);
     checkName('the id of a message', id);
     requireUnchanged(`a message of the topic ${topic}`, value);

@@ -1,4 +1,4 @@
-import type { Logger, Warn } from '../base/logger.js';
+import type { Logger } from '../base/logger.js';
 import type { Registry } from '../jobs/registry.js';
 import type { Ownership } from '../protocol/schedules.js';
 import type { Producer } from './producer.js';
@@ -10,8 +10,6 @@ export interface Internals {
   readonly log: Logger;
   readonly storesLogs?: boolean;
   readonly ownership: Ownership;
-  /** Missing if the App does not guess the losers of races. */
-  readonly warnOfGuess?: Warn;
 }
 
 /** The key of an App's hidden property, which is the same in every copy of the library. */

@@ -5,6 +5,7 @@ import { EncryptionError, hasStatus, QueenError } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import type { Checked } from '../base/options.js';
 import { now } from '../base/time.js';
+import { requireStep } from '../jobs/current-job.js';
 import type { Registry } from '../jobs/registry.js';
 import { ignoreUnknownJob } from '../protocol/http/response.js';
 import { objectWith } from '../protocol/http/shapes.js';
@@ -112,6 +113,8 @@ export class Producer {
     names?: readonly string[],
     track = false,
   ): Promise<Receipt> {
+    const rejection = requireStep('enqueue');
+    if (rejection) return rejection;
     const job = toOutgoing(queue, payload, options, names?.[0]);
     const pushed = this.#registry.aroundEnqueue.call(job, () => {
       const message = encode(job, track, names);

@@ -55,8 +55,8 @@ export interface TaskOptions<Args = object> extends HandlerOptions {
 /** The options of `App.workflow`. */
 export interface WorkflowOptions<Args = object> extends Omit<TaskOptions<Args>, 'track' | 'atMostOnce'> {
   /**
-   * The classes for which `instanceof` works on a step's error, apart from the built-in ones and the library's. With an
-   * object such as `{ CardDeclined }`, the keys are stored, so a minifier may rename the classes.
+   * Minified code needs this. It names the classes of errors that the handler tests with `instanceof`, as in
+   * `{ CardDeclined }`. The keys are stored, so a minifier may rename the classes.
    */
   errors?: readonly ErrorClass[] | Readonly<Record<string, ErrorClass>>;
   /** A cancellation or a lost lease interrupts the running steps at once, instead of giving them the grace period. */
@@ -137,6 +137,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
   readonly #producer: Producer;
   readonly #queues: readonly string[];
   readonly #names: readonly string[];
+  readonly #isWorkflow: boolean;
   readonly #hooks: DeclaredHook[] = [];
 
   /** @internal */
@@ -164,6 +165,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     this.queue = queue;
     this.#names = [name, ...aliases];
     this.#options = options;
+    this.#isWorkflow = errors !== undefined;
     this.#registry = registry;
     this.#producer = producer;
     this.#queues = [...new Set([queue, ...otherQueues, ...formerQueues])];
@@ -229,7 +231,12 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
         if (source !== undefined) await this.#producer.checkTarget(source, queue, 'starts children in');
         return message;
       };
-    return { encode: encoder(false), invoked: () => ({ encode: encoder(true) }) };
+    const check = async () => {
+      const { payload, checked } = this.#wrap(args, checkOptions(`call of task ${this.name}`, given, ENQUEUE));
+      await checked;
+      JSON.stringify(payload);
+    };
+    return { encode: encoder(false), check, invoked: () => ({ encode: encoder(true), check }) };
   }
 
   /** Declares a recurring job. The App needs a name. It takes effect when one of its workers starts. */
@@ -255,6 +262,12 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
   /** Adds a function that a worker runs at least once for each job of this task that ends as dead or cancelled. */
   onFailure(hook: FailureHook<Received>, options: HookOptions = {}): void {
     const { compensates } = checkOptions('onFailure', options, HOOK);
+    if (compensates == null && this.#isWorkflow) {
+      throw new TypeError(
+        `a failure hook of workflow ${this.name} needs { compensates: true } if it undoes steps, so that no retry ` +
+          'skips them as saved, and otherwise { compensates: false }',
+      );
+    }
     if (compensates && !this.#options.track) {
       throw new TypeError(`task ${this.name} must be tracked to have a hook that compensates`);
     }

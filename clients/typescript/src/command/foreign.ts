@@ -33,7 +33,7 @@ export async function workWith(given: ForeignHandler, options: Checked<WorkOptio
   checkGroup(given);
   const handler = toHandler(given, options);
   const call = (job: RunningJob) => handler.call(job);
-  const app = new App({ guessRaces: false, storeLogs });
+  const app = new App({ storeLogs });
   for (const queue of new Set(options.queues)) {
     if (group ?? start) app.consumer(queue, { ...policy, group, start }, call);
     else app.fallback(queue, policy, call);

@@ -4,10 +4,10 @@
 // Handlers see only the public interfaces of job.ts. The methods for steps check their options here, and then call
 // `Steps`. An attempt reaches the broker only through its link, a function that its creator supplies, so it works alike
 // in a worker, in a child process and in the test mode.
-import type { Saved } from '../base/arguments.js';
+import type { StepValue } from '../base/arguments.js';
 import type { Duration, Time } from '../base/durations.js';
 import { describe, lacksKey, StepError } from '../base/errors.js';
-import type { Logger, Warn } from '../base/logger.js';
+import type { Logger } from '../base/logger.js';
 import { checkOptions, type AnyTable, type Checked } from '../base/options.js';
 import { requireUnchanged } from '../base/round-trip.js';
 import { idempotencyKey, type MessageIds, type Resets } from '../protocol/identity.js';
@@ -25,6 +25,7 @@ import {
 } from './job.js';
 import { JobOutput, OUTPUT } from './output.js';
 import {
+  CHILDREN,
   JOIN,
   PROGRESS,
   STEP,
@@ -32,13 +33,16 @@ import {
   type Call,
   type Calls,
   type Children,
+  type ChildrenOptions,
   type JobSteps,
   type JoinOptions,
   type ProgressOptions,
   type RaceBranches,
   type ReceivedMessage,
+  type ResultOf,
   type Signal,
   type StepOptions,
+  type Values,
   type WaitOptions,
   type Winner,
 } from './steps/api.js';
@@ -177,8 +181,6 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   readonly #link: StepLink;
   #log!: Logger;
   #handler!: Handler;
-  /** Logs the warnings about guessed races (steps/race-guessing.ts). It is missing with `guessRaces: false`. */
-  #warnOfGuess?: Warn;
   /** The call of the batch to which this job belongs. */
   #call?: Attempt;
   /**
@@ -327,11 +329,10 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   }
 
   /** Gives the attempt what `JobData` cannot include. Call it in the handler's process, before the handler starts. */
-  prepare(log: Logger, handler: Handler, warnOfGuess?: Warn): void {
-    this.#warnOfGuess = warnOfGuess;
+  prepare(log: Logger, handler: Handler): void {
     this.#log = log;
     this.#handler = handler;
-    if (handler.workflow || this.hasSteps) this.#steps = new Steps(this, log, handler, warnOfGuess);
+    if (handler.workflow || this.hasSteps) this.#steps = new Steps(this, log, handler);
   }
 
   /**
@@ -360,14 +361,19 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     return response;
   }
 
-  step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>> {
+  step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<StepValue<Value>> {
     return this.#withSteps(
-      (steps) => steps.step(name, run, this.#checked(name, 'step', options, STEP)) as Promise<Saved<Value>>,
+      (steps) => steps.step(name, run, this.#checked(name, 'step', options, STEP)) as Promise<StepValue<Value>>,
     );
   }
 
-  children(name: string, calls: Calls, options?: JoinOptions): Promise<Children> {
-    return this.#withSteps((steps) => steps.children(name, calls, this.#checked(name, 'children', options, JOIN)));
+  children<Child extends Call>(name: string, calls: Calls<Child>, options?: ChildrenOptions) {
+    return this.#withSteps(
+      (steps) =>
+        steps.children(name, calls, this.#checked(name, 'children', options, CHILDREN)) as Promise<
+          Children<ResultOf<Child>>
+        >,
+    );
   }
 
   invoke<Result>(name: string, call: Call<Result>, options?: JoinOptions): Promise<Result> {
@@ -378,6 +384,10 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
 
   race<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Winner<Branches>> {
     return this.#withSteps((steps) => steps.race(name, branches) as Promise<Winner<Branches>>);
+  }
+
+  all<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Values<Branches>> {
+    return this.#withSteps((steps) => steps.all(name, branches) as Promise<Values<Branches>>);
   }
 
   continueWith(args: object): Promise<never> {
@@ -406,9 +416,10 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   }
 
   waitFor<Value>(name: string, options?: WaitOptions): Promise<Value> {
-    return this.#withSteps(
-      async (steps) =>
-        (await steps.waitForAny(name, [name], this.#checked(name, 'waitFor', options, WAIT)?.timeoutMs)).value as Value,
+    return this.#withSteps((steps) =>
+      steps
+        .waitForAny(name, [name], this.#checked(name, 'waitFor', options, WAIT)?.timeoutMs)
+        .then(({ value }) => value as Value),
     );
   }
 
@@ -489,7 +500,15 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
    */
   #withSteps<Result>(operation: (steps: Steps) => Promise<Result>): Promise<Result> {
     if (this.#call ?? this.batch) throw new StepError('a batch handler cannot have steps or report progress');
-    const result = operation((this.#steps ??= new Steps(this, this.#log, this.#handler, this.#warnOfGuess)));
+    const steps = (this.#steps ??= new Steps(this, this.#log, this.#handler));
+    let result: Promise<Result>;
+    try {
+      result = operation(steps);
+    } catch (error) {
+      // Only the check of the options throws at once.
+      if (steps.misuses.areCatchable) throw error;
+      result = steps.misuses.awaitCorrection(describe(error));
+    }
     result.catch(() => undefined);
     return result;
   }

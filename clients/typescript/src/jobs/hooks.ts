@@ -52,7 +52,7 @@ export interface InvokedChild {
 export interface HookOptions {
   /**
    * The hook undoes steps of a tracked job. Once the hook has started, a retry of the job needs `restart` or `force`,
-   * because it would skip the undone steps as saved.
+   * because it would skip the undone steps as saved. The hook of a workflow must set this, to true or false.
    */
   compensates?: boolean;
 }

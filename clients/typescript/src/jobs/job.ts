@@ -6,7 +6,7 @@ import { fixNames, type ErrorClasses } from '../base/error-names.js';
 import { checkInteger, checkRange, MAX_DELAY_MS } from '../base/errors.js';
 import type { Checked, Table } from '../base/options.js';
 import { MAX_TIMER_MS } from '../base/time.js';
-import type { JobSteps, RaceBranches, Winner } from './steps/api.js';
+import type { JobSteps, RaceBranches, Values, Winner } from './steps/api.js';
 
 /** Why a running handler should stop. */
 export type Interruption = 'timeout' | 'lease_lost' | 'shutdown' | 'cancelled';
@@ -81,12 +81,16 @@ export interface RunningJob<Payload = unknown> extends Job<Payload> {
    * Runs each function as a branch. Returns the name and value of the first to resolve, or rejects with the first
    * error. The other branches take no further message and start no further step.
    *
-   * If another branch has invoked a child with `cancelOnTimeout`, that child is stopped before the race ends. The child
-   * may complete before the stop reaches it, and its result, such as a payment, must not be lost. Its branch then runs
-   * the steps that follow. That branch wins after all if it returns or throws, and loses if it reaches a wait or
-   * another child.
+   * If another branch has invoked a child, that child is stopped before the race ends. The child may complete before the
+   * stop reaches it, and its result, such as a payment, must not be lost. Its branch then runs the steps that follow.
+   * That branch wins after all if it returns or throws, and loses if it reaches a wait or another child.
    */
   race<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Winner<Branches>>;
+  /**
+   * Runs each function as a branch, and returns their values by name. It rejects with the first error. The other
+   * branches then stop, as those of a `race` do.
+   */
+  all<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Values<Branches>>;
   /**
    * Appends a JSON value for `JobHandle.output`. The worker stores it in the background.
    * @throws StepError for a value over 64 KiB, past 16 MiB in all, in an untracked job, and in a workflow outside its
@@ -107,7 +111,7 @@ export interface WorkflowJob<Args = object> extends RunningJob {
 /** One of the jobs that a batch handler receives. It has no steps. */
 export interface BatchJob<Payload = unknown, Args = unknown> extends Omit<
   RunningJob<Payload>,
-  keyof JobSteps | 'batch' | 'race' | 'write'
+  keyof JobSteps | 'batch' | 'race' | 'all' | 'write'
 > {
   /** The task's arguments, unless a consumer handles the message. */
   readonly args: Args;

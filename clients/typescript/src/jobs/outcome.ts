@@ -2,6 +2,7 @@
 // use these functions for results, errors and timeouts. An outcome is plain data, so it can pass between threads and
 // processes.
 import {
+  type CodeError,
   describe,
   isPermanent,
   isPostpone,
@@ -76,6 +77,20 @@ export const RELEASED: Outcome = { status: 'postponed' };
  * The outcome that postpones a job whose data the broker cannot decrypt, until it has the key. The delay is a guess.
  */
 export const UNDECRYPTABLE: Outcome = { status: 'postponed', delayMs: 30_000, errorType: 'Undecryptable' };
+
+/**
+ * Returns the delay of a job that needs other code. It is the job's age, so it doubles each time without a counter: a
+ * job that is 10 s old returns at 20 s, and then at 40 s. The bounds are guesses.
+ */
+export function delayForOtherCode(ageMs: number): number {
+  return Math.min(Math.max(ageMs, 5000), 300_000);
+}
+
+/** Returns the outcome that postpones a job until its code is corrected. */
+export function miscoded(error: CodeError, enqueuedAt: Date): Outcome {
+  const delayMs = delayForOtherCode(Date.now() - enqueuedAt.getTime());
+  return { status: 'postponed', interrupted: true, delayMs, error: report(error), errorType: error.name };
+}
 
 /** Returns the outcome of a job that has completed with a result to store. */
 export function completedWith(value: unknown, mayLoseResult: boolean): Outcome {

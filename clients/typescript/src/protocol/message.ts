@@ -125,8 +125,12 @@ export function jobPath(queue: string, jobId: string): string {
 }
 
 /** Serializes a result, or the value of a step or a signal. */
-export function toStored(value: unknown, maxBytes = MAX_STORED_BYTES): string {
-  const json = value instanceof RawJson ? value.text : (JSON.stringify(value ?? null) as string | undefined);
+export function toStored(
+  value: unknown,
+  maxBytes = MAX_STORED_BYTES,
+  replacer?: (this: unknown, key: string, value: unknown) => unknown,
+): string {
+  const json = value instanceof RawJson ? value.text : (JSON.stringify(value ?? null, replacer) as string | undefined);
   if (json === undefined) throw new TypeError(`a ${typeof value} is not a JSON value`);
   const size = Buffer.byteLength(json);
   if (size > maxBytes) throw new RangeError(`it has ${size} bytes, and the limit is ${maxBytes}`);

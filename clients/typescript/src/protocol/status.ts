@@ -4,14 +4,14 @@ import type { RequestOptions } from './http/transport.js';
 export type ChildCounts = Readonly<Record<'total' | ChildOutcome['state'], number>>;
 
 /** How a child had finished when the last of its siblings did. */
-export interface ChildOutcome {
+export interface ChildOutcome<Result = unknown> {
   readonly index: number;
   /** Null if the queue has been deleted. */
   readonly queue: string | null;
   readonly jobId: string;
   readonly state: 'completed' | 'dead' | 'cancelled' | 'removed';
   /** Reading it throws a `LostResultError` if the child's value could not be stored. */
-  readonly result?: unknown;
+  readonly result?: Result;
   readonly error?: string;
 }
 

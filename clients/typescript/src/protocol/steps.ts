@@ -43,17 +43,27 @@ export type Suspension =
   | { op: 'await'; waits: Wait[]; suspend: true; timeoutMs?: number; priority?: number }
   | { op: 'continue'; value: unknown };
 
+/** The types that a step's value has lost in JSON; see jobs/steps/value-types.ts. */
+export type Types = Record<string, number[]>;
+
+/** The rules with which the children of a join were created. */
+export interface JoinRules {
+  readonly owned?: boolean;
+  readonly requiresAll?: boolean;
+}
+
 /** A finished step or wait. `seq` numbers them in the order in which they were written. */
-export interface Entry extends Named {
+export interface Entry extends Named, JoinRules {
   readonly kind: 'step' | 'failure' | 'abandoned' | 'unstorable' | 'signal' | 'message' | 'timeout' | 'children';
   readonly value: unknown;
+  readonly types?: Types;
   readonly seq?: number | null;
   readonly signal?: string;
   readonly topic?: string;
 }
 
 /** A wait that has begun, children that have been stored, or a step between two of its own attempts. */
-export interface Pending extends Named {
+export interface Pending extends Named, JoinRules {
   readonly kind: 'wait' | 'receive' | 'join' | 'attempt';
   readonly remainingMs?: number;
   readonly attempts?: number;
@@ -77,6 +87,7 @@ export interface StepResponse extends Partial<Entry>, Resets {
   encrypted?: boolean;
   steps?: Entry[];
   pending?: Pending[];
+  signals?: { name: string }[];
   messages?: UnreadMessage[];
   /** The job is cancelled, and the listing may be that of its successor. */
   holderCancelled?: boolean;
@@ -86,7 +97,7 @@ export interface StepResponse extends Partial<Entry>, Resets {
   uncertain?: string[];
   timedOut?: string[];
   /** The lists of children in a listing of steps, and otherwise a page of one list. */
-  children?: { name: string; created?: number }[] | ChildRow[];
+  children?: { name: string; created?: number; finished?: number }[] | ChildRow[];
   next?: number | null;
 }
 

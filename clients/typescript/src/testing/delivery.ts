@@ -1,4 +1,5 @@
 // Calls the handler of a captured job, with its retries, as a worker and a broker would together.
+import { CodeError } from '../base/errors.js';
 import { within } from '../base/time.js';
 import type { Internals } from '../client/internals.js';
 import { Attempt } from '../jobs/attempt.js';
@@ -32,6 +33,7 @@ export interface DeliveryAccess {
   followers(job: CapturedJob): CapturedJob[];
   add(item: Item): void;
   recordNotice(job: CapturedJob, state: Notice['state'], errorType?: string): void;
+  recordCodeError(error: CodeError): void;
 }
 
 export class CapturedDelivery {
@@ -166,6 +168,10 @@ export class CapturedDelivery {
     if (outcome.wait?.op === 'continue')
       outcome = afterSuspension(outcome, steps.respond('write', members(outcome.wait)))!;
     if (outcome === RELEASED) return undefined;
+    if (outcome.errorType === CodeError.name && outcome.status === 'postponed') {
+      captured.errors.push(outcome.error!);
+      this.#capture.recordCodeError(new CodeError(`${job.toString()} needs a correction: ${outcome.error}`));
+    }
     if (outcome.status === 'postponed') {
       if (keepsOrder || (job.isOrdered && this.#subscription.hasBatches)) holds.add(key);
       return 'waiting';

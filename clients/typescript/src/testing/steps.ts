@@ -27,7 +27,7 @@ type Write = Omit<Entry, 'kind'> & {
   op?: string;
   kind?: Entry['kind'] | 'attempt' | 'interrupted';
   attempts?: number;
-} & Partial<Record<'renew' | 'forget' | 'suspend' | 'last' | 'compensates' | 'cancelOnTimeout' | 'owned', boolean>> & {
+} & Partial<Record<'renew' | 'forget' | 'suspend' | 'last' | 'compensates' | 'cancelOnTimeout', boolean>> & {
     waits: Wait[];
     first: number;
     items: Item[];
@@ -41,8 +41,18 @@ interface Moment {
   readonly order: number;
 }
 
-/** Something that can end a wait. `id` is that of a message. */
-type Event = Moment & Omit<Entry, 'name'> & { wait: Wait; id?: string };
+/** Orders the events of all jobs. */
+let events = 0;
+
+function compare(a: Moment, b: Moment): number {
+  return a.at - b.at || a.order - b.order;
+}
+
+/** A pending record. That of a wait has a `deadline`, and that of a join is `joined` once its children have ended. */
+type Waiting = Pending & Wait & { deadline?: Moment; joined?: Moment };
+
+/** What finishes a wait. `id` is that of a message. */
+type Event = Moment & Omit<Entry, 'name'> & { wait: Waiting; id?: string };
 
 /** What the steps need from the rest of the test mode. */
 export interface Surroundings {
@@ -90,7 +100,7 @@ export class CapturedSteps {
   readonly #job: CapturedJob;
   readonly #around: Surroundings;
   readonly #entries = new Map<string, Entry & { seq: number; bytes: number; sleep?: true }>();
-  readonly #pending = new Map<string, Pending & Wait & { deadline?: number }>();
+  readonly #pending = new Map<string, Waiting>();
   readonly #signals = new Map<string, { value: unknown } & Moment>();
   /** By their ids, in the order of their arrival. */
   readonly #unread = new Map<string, UnreadMessage & Moment>();
@@ -111,14 +121,9 @@ export class CapturedSteps {
   #suspendedFor: string[] = [];
   /** Whether a topic has got its first unread message since the job was suspended. */
   #hasNewTopic = false;
-  /** The waits that had no event when a message woke the job. Its first `await` skips them. */
-  #unready: string[] = [];
   /** The waits that a wake has left to the handler, until the job goes on. */
   #waking: string[] = [];
-  /** The receive that the job's last wake has left to the handler, and how many events had arrived by then. */
-  #woke?: { name: string; arrivals: number };
   #seq = 0;
-  #arrivals = 0;
   #restarts = 0;
 
   constructor(job: CapturedJob, around: Surroundings) {
@@ -135,10 +140,12 @@ export class CapturedSteps {
     const names = (kind: Entry['kind']) =>
       steps.flatMap((each) => (each.kind === kind && !each.sleep ? [each.name] : []));
     const cutOff = [...this.#interrupted].filter((name) => this.#entries.get(name)?.kind !== 'step');
+    const remaining = (deadline?: Moment) => deadline && Math.max(deadline.at - this.#around.time(), 0);
     return {
       steps,
-      pending: [...this.#pending.values()],
+      pending: [...this.#pending.values()].map((each) => ({ ...each, remainingMs: remaining(each.deadline) })),
       children: [],
+      signals: [...this.#signals.keys()].map((name) => ({ name })),
       messages: [...this.#unread.values()],
       uncertain: [...new Set([...cutOff, ...names('unstorable')])].sort(),
       timedOut: names('timeout').sort(),
@@ -189,7 +196,6 @@ export class CapturedSteps {
     for (const [id, message] of earlier.#unread) this.#unread.set(id, message);
     for (const id of earlier.#messageIds) this.#messageIds.add(id);
     earlier.#unread.clear();
-    this.#arrivals = earlier.#arrivals;
     [this.output, earlier.output] = [earlier.output, this.output];
     this.output.endRun();
     this.isEntity = true;
@@ -204,6 +210,7 @@ export class CapturedSteps {
    * that waits for nothing but one receive.
    */
   wake(): boolean {
+    this.noteJoins();
     if (this.#job.state !== 'scheduled') return false;
     const waits = this.#suspendedFor.flatMap((name) => this.#pending.get(name) ?? []);
     const resumes = this.#resume(waits);
@@ -219,23 +226,26 @@ export class CapturedSteps {
     if (!this.isEntity) this.#finish(this.#waking);
   }
 
-  #resume(waits: Wait[]): boolean {
-    const events = waits.flatMap((wait) => this.#eventsOf(wait, waits));
-    if (events.some(({ kind }) => kind === 'message')) {
-      this.#unready = waits.filter((wait) => events.every((each) => each.wait !== wait)).map(({ name }) => name);
-      this.#waking = waits.filter(({ name, join }) => !join && !this.#unready.includes(name)).map(({ name }) => name);
-      return true;
+  /** Gives a time to each join whose children have just finished. */
+  noteJoins(): void {
+    for (const [name, children] of this.children) {
+      const join = this.#pending.get(name);
+      // Children mostly finish in order, so this starts with the last. A dead one may have been retried.
+      if (join) join.joined = children.findLast((each) => !isFinished(each)) ? undefined : (join.joined ?? this.#now());
     }
-    if (!(this.hasUnread && waits.length === 1 && waits[0]!.topics)) return this.#finish(this.#suspendedFor);
-    this.#woke = { name: waits[0]!.name, arrivals: this.#arrivals };
-    const resumes = this.#hasNewTopic || events.length > 0;
-    this.#waking = resumes ? [this.#woke.name] : [];
-    return resumes;
   }
 
-  /** Whether a message came after a receive's deadline, while the woken job had not run yet. */
-  #isTooLate({ at, order }: Moment, { name, deadline }: Wait & { deadline?: number }): boolean {
-    return this.#woke?.name === name && order > this.#woke.arrivals && at >= deadline!;
+  #now(laterMs = 0): Moment {
+    return { at: this.#around.time() + laterMs, order: ++events };
+  }
+
+  #resume(waits: Waiting[]): boolean {
+    const onlyReceives = waits.length === 1 && waits[0]!.topics !== undefined;
+    const isWanted = ({ topic }: UnreadMessage) => onlyReceives || waits.some(({ topics }) => topics?.includes(topic));
+    if (!this.#unread.values().some(isWanted)) return this.#finish(this.#suspendedFor);
+    const resumes = this.#eventsOf(waits).length > 0 || (onlyReceives && this.#hasNewTopic);
+    if (resumes) this.#waking = waits.filter(({ join }) => !join).map(({ name }) => name);
+    return resumes;
   }
 
   /** Stops the children that these steps own, unless they have completed. */
@@ -286,14 +296,15 @@ export class CapturedSteps {
     this.stopOwned(forget);
     for (const name of new Set(forget)) {
       this.#owned.delete(name);
+      this.#cancelling.delete(name);
       this.#forgotten.set(name, (this.#forgotten.get(name) ?? 0) + 1);
       const signal = records.some((each) => each.has(name)) ? this.#entries.get(name)?.signal : name;
       if (signal !== undefined) this.#signals.delete(signal);
       for (const each of records) each.delete(name);
     }
-    for (const { name, parent } of this.#reopened()) {
+    for (const { name, parent, owned, requiresAll } of this.#reopened()) {
       this.#entries.delete(name);
-      if (this.children.has(name)) this.#pending.set(name, { name, parent, kind: 'join' });
+      if (this.children.has(name)) this.#pending.set(name, { name, parent, kind: 'join', owned, requiresAll });
     }
     this.failures = 0;
     this.isReplay = true;
@@ -358,10 +369,11 @@ export class CapturedSteps {
     if (this.#signals.size + messages.size >= MAX_NAMES) {
       throw new BrokerError(`a job has at most ${MAX_NAMES} signals and messages`, 409);
     }
-    return { at: this.#around.time(), order: ++this.#arrivals };
+    this.noteJoins(); // a join that has ended is the earlier event
+    return this.#now();
   }
 
-  #save({ name, parent, kind = 'step', value, attempts, renew }: Write): StepResponse {
+  #save({ name, parent, kind = 'step', value, types, attempts, renew }: Write): StepResponse {
     if (kind === 'interrupted') {
       this.#interrupted.add(name);
       return { status: 'saved' };
@@ -376,7 +388,7 @@ export class CapturedSteps {
       return { status: 'rejected', error: `the steps of a job hold at most ${MAX_TOTAL_BYTES} bytes` };
     }
     if (renew) this.failures = 0;
-    return { status: 'saved', seq: this.#store({ name, parent, kind, value }, bytes).seq };
+    return { status: 'saved', seq: this.#store({ name, parent, kind, value, types }, bytes).seq };
   }
 
   #store(entry: Entry & Pick<Wait, 'sleep'>, bytes = 0): Entry {
@@ -385,7 +397,8 @@ export class CapturedSteps {
     return this.#entries.set(entry.name, { ...entry, seq: ++this.#seq, bytes }).get(entry.name)!;
   }
 
-  #create({ name, parent, first, last, items, timeoutMs = MAX_WAIT_MS, cancelOnTimeout, owned }: Write): StepResponse {
+  #create(write: Write): StepResponse {
+    const { name, parent, first, last, items, timeoutMs = MAX_WAIT_MS, cancelOnTimeout, owned, requiresAll } = write;
     if (this.children.has(name)) return { status: 'exists' };
     this.#lists.set(name, first === 0 ? items : [...this.#lists.get(name)!, ...items]);
     if (!last) return { status: 'saved' };
@@ -395,7 +408,7 @@ export class CapturedSteps {
     if (cancelOnTimeout) this.#cancelling.add(name);
     if (owned) this.#owned.add(name);
     this.#joinedAfter.set(name, this.#seq);
-    this.#pending.set(name, { name, parent, kind: 'join', deadline: this.#around.time() + timeoutMs });
+    this.#pending.set(name, { name, parent, kind: 'join', deadline: this.#now(timeoutMs), owned, requiresAll });
     return { status: 'saved' };
   }
 
@@ -405,23 +418,23 @@ export class CapturedSteps {
     const records = open.map((wait) => {
       const due = wait.until ? Date.parse(wait.until) - Date.now() : time + (wait.timeoutMs ?? MAX_WAIT_MS);
       const stored = this.#pending.get(wait.name);
-      const deadline = wait.stop ? time : (stored?.deadline ?? Math.max(due, time));
+      const deadline = wait.stop ? this.#now() : (stored?.deadline ?? this.#now(Math.max(due - time, 0)));
       const kind = wait.join ? 'join' : wait.topics ? 'receive' : 'wait';
       // The old topics stay, because their senders may not have changed.
       const topics = wait.topics && [...new Set([...(stored?.topics ?? []), ...wait.topics])];
-      return { ...wait, parent: stored?.parent ?? wait.parent, kind, deadline, topics } as const;
+      return { ...stored, ...wait, parent: stored?.parent ?? wait.parent, kind, deadline, topics } as const;
     });
     for (const { name, signals, deadline, stop } of records) {
       if (stop && !this.children.has(name)) return { status: 'rejected', name, error: 'the step has no children' };
-      if (deadline > time + LONGEST_WAIT_MS)
+      if (deadline.at > time + LONGEST_WAIT_MS)
         return { status: 'rejected', name, error: 'a wait lasts at most ten years' };
       const taken = signals?.find((signal) => this.#isTaken(signal));
-      if (taken !== undefined) return { status: 'rejected', name, error: `another wait has taken the signal ${taken}` };
+      const error = `an earlier wait has taken the signal ${taken}; use messages for an event that repeats`;
+      if (taken !== undefined) return { status: 'rejected', name, error };
     }
     for (const record of records) this.#pending.set(record.name, record);
     const names = waits.map(({ name }) => name);
-    const unready = this.#unready.splice(0);
-    if (!this.#finish(names.filter((name) => !unready.includes(name)))) this.#finish(names);
+    this.#finish(names);
     const steps = [...this.#entries.values()].filter(({ name }) => names.includes(name));
     if (steps.length > 0 || !suspend) return { status: 'saved', steps };
     if (this.#around.isOrdered()) return { status: 'rejected', error: 'waiting needs a queue with ordering none' };
@@ -436,53 +449,71 @@ export class CapturedSteps {
     return [...this.#entries.values()].some((entry) => entry.signal === signal);
   }
 
-  /** Finishes the waits that can finish, in the order of their events. Returns whether any is finished. */
+  /**
+   * Finishes waits in the order of their events, and returns whether any is finished.
+   *
+   * The handler may react by leaving a wait or by reaching a new one. A signal or a message therefore finishes alone, and
+   * nothing else passes one that is untaken.
+   */
   #finish(names: string[]): boolean {
-    for (;;) {
-      const waits = names.flatMap((name) => this.#pending.get(name) ?? []);
-      const hasFinished = waits.length < names.length;
-      const events = waits.flatMap((wait) => this.#eventsOf(wait, waits));
-      const [first] = events.sort((a, b) => a.at - b.at || a.order - b.order);
-      // A receive that is not the first to finish may have lost a race.
-      if (!first || (first.kind === 'message' && hasFinished)) return hasFinished;
-      const { wait, id, kind, value, signal, topic } = first;
-      if (id !== undefined) {
-        this.#read.set(wait.name, this.#unread.get(id)!);
-        this.#unread.delete(id);
-        this.wasActive = true;
-      }
-      if (kind === 'timeout' && this.#cancelling.delete(wait.name)) {
-        for (const child of this.children.get(wait.name)!) if (!isFinished(child)) this.#around.stop(child, wait.name);
-      }
-      this.stopOwned([wait.name]);
-      if (kind === 'children') this.#outcomes.set(wait.name, this.rowsOf(wait.name));
-      this.#store({ name: wait.name, parent: wait.parent, sleep: wait.sleep ?? wait.stop, kind, value, signal, topic });
-    }
+    const waits = names.flatMap((name) => this.#pending.get(name) ?? []);
+    if (waits.length < names.length) return true;
+    const [first, ...later] = this.#eventsOf([...new Set(waits)]);
+    if (!first) return false;
+    this.#apply(first);
+    if (first.kind === 'signal' || first.kind === 'message') return true;
+    const signals = [...this.#signals].flatMap(([name, sent]) => (this.#isTaken(name) ? [] : [sent]));
+    const untaken = [...signals, ...this.#unread.values()];
+    for (const event of later) if (untaken.every((each) => compare(event, each) < 0)) this.#apply(event);
+    return true;
   }
 
-  /** A topic belongs to the last of `waits` that has it. */
-  #eventsOf(wait: Wait & { deadline?: number }, waits: Wait[]): Event[] {
-    const time = this.#around.time();
-    const events: Event[] = [];
-    for (const signal of wait.signals ?? []) {
-      const sent = this.#signals.get(signal);
-      if (sent && !this.#isTaken(signal)) events.push({ ...sent, wait, kind: 'signal', signal });
+  #apply({ wait, id, kind, value, signal, topic }: Event): void {
+    const { name, parent, owned, requiresAll } = wait;
+    if (id !== undefined) {
+      this.#read.set(name, this.#unread.get(id)!);
+      this.#unread.delete(id);
+      this.wasActive = true;
     }
-    for (const topic of wait.topics ?? []) {
-      const isNewest = waits.filter(({ topics }) => topics?.includes(topic)).at(-1) === wait;
-      const message = isNewest && [...this.#unread.values()].find((each) => each.topic === topic);
-      if (message && !this.#isTooLate(message, wait)) events.push({ ...message, wait, kind: 'message' });
+    if (kind === 'timeout' && this.#cancelling.has(name)) {
+      for (const child of this.children.get(name)!) if (!isFinished(child)) this.#around.stop(child, name);
     }
-    // A signal or a message counts even after the deadline, because its sender has been told so.
-    if (events.length > 0) return events;
-    const order = this.#arrivals + 1;
-    const children = this.children.get(wait.name);
-    if (!children?.every(isFinished) || (wait.deadline! <= time && !this.#owned.has(wait.name))) {
-      return wait.deadline! <= time ? [{ at: wait.deadline!, order, wait, kind: 'timeout', value: null }] : [];
+    this.stopOwned([name]);
+    if (kind === 'children') this.#outcomes.set(name, this.rowsOf(name));
+    this.#store({ name, parent, sleep: wait.sleep ?? wait.stop, kind, value, signal, topic, owned, requiresAll });
+  }
+
+  /** Returns the event of each wait that has one, the earliest first. */
+  #eventsOf(waits: Waiting[]): Event[] {
+    this.noteJoins();
+    return waits.flatMap((wait) => this.#eventOf(wait, waits) ?? []).sort(compare);
+  }
+
+  /**
+   * A message or a join after the deadline is too late. A signal is not, because its sender was told that it is stored.
+   * Nor are the completed children of a join that would have cancelled them.
+   */
+  #eventOf(wait: Waiting, waits: Waiting[]): Event | undefined {
+    const { name, signals = [], topics = [], joined, deadline } = wait;
+    const isInTime = (event: Moment) => !deadline || compare(event, deadline) < 0;
+    const [signalled] = signals
+      .filter((signal) => this.#signals.has(signal) && !this.#isTaken(signal))
+      .map((signal) => ({ ...this.#signals.get(signal)!, signal }))
+      .sort(compare);
+    if (signalled) return { ...signalled, wait, kind: 'signal' };
+    // A topic belongs to the last of the waits that has it.
+    const own = topics.filter((topic) => waits.findLast((each) => each.topics?.includes(topic)) === wait);
+    const message = own.length > 0 && this.#unread.values().find(({ topic }) => own.includes(topic));
+    if (message && isInTime(message)) return { ...message, wait, kind: 'message' };
+    if (joined) {
+      const { total, completed, dead, cancelled, removed } = countChildren(this.children.get(name)!);
+      if (isInTime(joined) || (this.#cancelling.has(name) && completed === total)) {
+        return { ...joined, wait, kind: 'children', value: { total, completed, dead, cancelled, removed } };
+      }
     }
-    const { total, completed, dead, cancelled, removed } = countChildren(children);
-    const value = { total, completed, dead, cancelled, removed };
-    return [{ at: time, order: order + 1, wait, kind: 'children', value }];
+    return deadline && deadline.at <= this.#around.time()
+      ? { ...deadline, wait, kind: 'timeout', value: null }
+      : undefined;
   }
 
   rowsOf(name: string): ChildRow[] {

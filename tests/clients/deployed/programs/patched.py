@@ -13,4 +13,4 @@ app, welcome = import_module("held").app, import_module("tasks").welcome
 @app.workflow(queue=welcome.queue)
 async def invite() -> None:
     await current_job().step_async("prepare", lambda: asyncio.sleep(0))
-    await welcome.enqueue_async(to="grace")
+    await current_job().step_async("welcome", lambda: welcome.enqueue_async(to="grace"))

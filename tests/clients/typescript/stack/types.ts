@@ -68,12 +68,21 @@ export const text: Promise<string> = job.step('date', () => new Date());
 export const found: Promise<number | null> = job.step('find', () => [1].at(1));
 // @ts-expect-error: the handler would get null
 export const missing: Promise<number | undefined> = job.step('find', () => [1].at(1));
-// @ts-expect-error: the handler would get {}
 export const map: Promise<Map<string, number>> = job.step('map', () => new Map<string, number>());
+export const set: Promise<Set<string>> = job.step('set', () => new Set([new Date()]));
+export const both: Promise<{ one: number; vote: { topic: 'vote' } }> = job.all('both', {
+  one: () => job.step('one', () => 1),
+  vote: () => job.receive('vote', 'vote'),
+});
 const count = app.task('count', { track: true }, async () => 1);
 export const invoked: Promise<number> = job.invoke('count', count.call({}));
 // @ts-expect-error: the child returns a number
 export const mistyped: Promise<string> = job.invoke('count', count.call({}));
+export async function sum(): Promise<number> {
+  let total = 0;
+  for await (const { result } of (await job.children('all', [count.call({})])).outcomes()) total += result ?? 0;
+  return total;
+}
 export const plain: Promise<number> = job.invoke('plain', app.task('plain', {}, () => 1).call({}));
 export const received: Promise<{ topic: 'add' | 'pay' }> = job.receive('event', ['add', 'pay']);
 

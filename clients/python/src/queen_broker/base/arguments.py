@@ -31,7 +31,7 @@ COLLECTIONS: dict[type, type] = {
     list: list, set: set, frozenset: frozenset, tuple: tuple, abc.Set: set, abc.Sequence: list,
     abc.Collection: list, abc.Iterable: list}
 MAPPINGS = (dict, abc.Mapping, abc.MutableMapping)
-_PARSERS: dict[type, Callable[[Any], object]] = {
+PARSERS: dict[type, Callable[[Any], object]] = {
     UUID: UUID,
     bytes: lambda value: base64.b64decode(value, validate=True),
     Decimal: lambda value: Decimal(str(value)),
@@ -152,8 +152,11 @@ class Signature:
         raise error
 
     def result(self, value: object) -> Any:
-        decode = decoder(_resolve(self.inspected.return_annotation, self._names))
+        decode = decoder(self.result_hint())
         return decode(value, "the result") if decode and value is not None else value
+
+    def result_hint(self) -> Any:
+        return _resolve(self.inspected.return_annotation, self._names)
 
     def parameter_of(self, argument: str) -> str:
         """The last parameter, as in **kwargs, takes the arguments that have no other."""
@@ -174,23 +177,19 @@ class Signature:
         return _Fields(self.inspected, self._names, exact=not self._is_wrapped)
 
 
-def as_annotated(function: Callable[[], Any], hint: object, value: object) -> Any:
-    """Converts the value of a step by `hint`, or else by the function's return annotation."""
-    if hint is not None:
-        decode = decoder(hint)
-        return decode(value, "the result") if decode else value
+def result_hint(function: Callable[[], Any]) -> Any:
+    """Returns a function's return annotation, which is Any if it cannot have one."""
     if getattr(function, "__name__", None) == "<lambda>":  # the usual case needs no inspection
-        return value
+        return Any
     try:
-        signature = Signature(function)
+        return Signature(function).result_hint()
     except ValueError:  # a built-in function
-        return value
-    return signature.result(value)
+        return Any
 
 
 def is_parsed(kind: Any) -> bool:
     """Whether a worker makes a value of this type from a string or a number."""
-    return kind in _PARSERS or isinstance(kind, type) and issubclass(kind, (Enum, PurePath))
+    return kind in PARSERS or isinstance(kind, type) and issubclass(kind, (Enum, PurePath))
 
 
 def field_hints(kind: Any) -> dict[str, Any]:
@@ -253,7 +252,7 @@ def decoder(hint: Any, aliases: tuple[object, ...] = ()) -> Decoder | None:
     if not isinstance(kind, type):
         return None
     if is_parsed(kind):
-        return _checked(kind, lambda value, _: _PARSERS.get(kind, kind)(value))
+        return _checked(kind, lambda value, _: PARSERS.get(kind, kind)(value))
     if hasattr(kind, "_from_stored"):  # a JobHandle
         restore = kind._from_stored
         return _checked(kind, lambda value, _: restore(value, parts[0] if parts else None))

@@ -26,15 +26,6 @@ def has_ready_callback(loop: Any, variable: ContextVar[Any], value: object) -> b
     return False
 
 
-def is_awaited(task: Any) -> bool:
-    """`await`, `wait`, `gather` and the like each keep a callback in the task while they wait."""
-    for callback in _callbacks_of(task):
-        module = getattr(getattr(callback, "func", callback), "__module__", None) or ""
-        if module.startswith("asyncio.") or asyncio.isfuture(getattr(callback, "__self__", None)):
-            return True
-    return False
-
-
 def awaited_thread(future: Any) -> asyncio.Future[Any] | None:
     """Returns the future of a call in a thread for which `future` waits, directly or not."""
     if not asyncio.isfuture(future) or future.done():
@@ -51,8 +42,7 @@ def _callbacks_of(future: Any) -> list[Callable[..., object]]:
     try:
         return [callback for callback, _ in future._callbacks or ()]
     except (AttributeError, TypeError, ValueError):
-        warn_of_change("asyncio's _callbacks",
-                       f"only job.race ends a receive that has lost, and {_THREADS_ARE_HIDDEN}")
+        warn_of_change("asyncio's _callbacks", _THREADS_ARE_HIDDEN)
         return []
 
 

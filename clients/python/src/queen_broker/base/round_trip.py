@@ -19,9 +19,9 @@ from .arguments import (
     to_json, to_plain, too_deep)
 from .signatures import signature_of
 
-_SCALARS = frozenset((str, int, float, bool, type(None)))
+SCALARS = frozenset((str, int, float, bool, type(None)))
 _ACCEPTED: dict[Any, Any] = {
-    **{each: each for each in (*_SCALARS, dict)}, float: (int, float), list: (list, tuple)}
+    **{each: each for each in (*SCALARS, dict)}, float: (int, float), list: (list, tuple)}
 """The values that each JSON type takes as a member of a union."""
 
 
@@ -31,7 +31,7 @@ class _Change(Exception):
 
 def require_unchanged(subject: str, value: object) -> None:
     """Raises TypeError unless the value is plain JSON, for a reader that has no annotation."""
-    if type(value) not in _SCALARS:
+    if type(value) not in SCALARS:
         _require(_ANY, value, subject, "convert it")
 
 
@@ -39,19 +39,19 @@ class RoundTrip:
     def __init__(self, task: str, signature: Signature) -> None:
         self._task = task
         self._signature = signature
-        self._shapes: dict[str, _Shape] = {}
+        self._shapes: dict[str, Shape] = {}
 
     def check(self, arguments: Mapping[str, object]) -> None:
         """Raises TypeError unless the task's annotations restore the arguments."""
         for name, value in arguments.items():
             if (parameter := self._signature.parameter_of(name)) not in self._shapes:
-                self._shapes[parameter] = _Shape(self._signature.hint(parameter))
-            if type(value) not in _SCALARS or self._shapes[parameter].decode:
+                self._shapes[parameter] = Shape(self._signature.hint(parameter))
+            if type(value) not in SCALARS or self._shapes[parameter].decode:
                 subject = f"the argument {name} of task {self._task}"
                 _require(self._shapes[parameter], value, subject, "convert or annotate it")
 
 
-def _require(shape: "_Shape", value: object, subject: str, advice: str) -> None:
+def _require(shape: "Shape", value: object, subject: str, advice: str) -> None:
     try:
         shape.check(value, MAX_DEPTH)
     except _Change as change:
@@ -68,11 +68,11 @@ def _check_plain(value: Any, levels: int) -> None:
         for key, each in value.items():
             if type(key) is not str:
                 _check_key(key)
-            if type(each) not in _SCALARS:
+            if type(each) not in SCALARS:
                 _check_plain(each, levels - 1)
     elif isinstance(value, list) or type(value) is tuple:
         for each in value:
-            if type(each) not in _SCALARS:
+            if type(each) not in SCALARS:
                 _check_plain(each, levels - 1)
     # An IntEnum or a StrEnum equals its JSON.
     elif not isinstance(value, (str, int, float)) and (sent := to_plain(value)) is not value:
@@ -95,7 +95,7 @@ def _check_zone(time: datetime) -> None:
                       "convert it to UTC, and pass the zone's name if the task needs it")
 
 
-class _Shape:
+class Shape:
     """An annotation. Its parts are read on demand, because it may refer to itself."""
 
     def __init__(self, hint: Any) -> None:
@@ -105,7 +105,7 @@ class _Shape:
     def check(self, value: Any, levels: int) -> None:
         """Raises _Change, or RecursionError if the value has more than `levels`."""
         if not self.decode or levels <= 0:
-            if type(value) not in _SCALARS:
+            if type(value) not in SCALARS:
                 _check_plain(value, levels)
         elif self._alternatives:
             self._check_union(value, levels)
@@ -134,6 +134,41 @@ class _Shape:
         elif value is None and not (
                 is_model(self._kind) and _model_fields(self._kind) & {"root", "__root__"}):
             raise self._invalid(value)
+
+    def match(self, value: object) -> tuple["Shape", bool]:
+        """Returns the member of a union that describes a JSON value, and whether the annotation
+        leaves its type open. It does unless it converts the value, or names the type that it has.
+        """
+        if self._alternatives:
+            matches = [each.match(value) for each in self._alternatives]
+            fitting = (shape for shape, _ in matches if shape._json_type is type(value))
+            return next(fitting, matches[0][0]), all(is_open for _, is_open in matches)
+        is_named = self._kind is typing.Literal or isinstance(value, _ACCEPTED.get(self._kind, ()))
+        return self, not (is_named or self.decode)
+
+    def of_keys(self) -> "Shape":
+        return self._parts[0] if self._kind in MAPPINGS and self._parts else self._of_others()
+
+    def of_part(self, key: str | int) -> "Shape":
+        """Returns the annotation of an item, a dictionary's value or a field."""
+        if self._fields:
+            fields = dict(enumerate(self._fields.values())) if type(key) is int else self._fields
+            return typing.cast(dict[object, Shape], fields).get(key, _ANY)
+        if self._json_type and self._parts:
+            is_fixed = self._kind is tuple and isinstance(key, int) and key < len(self._parts)
+            return self._parts[int(key) if is_fixed else -1]
+        return self._of_others()
+
+    def _of_others(self) -> "Shape":
+        """A model converts all its parts."""
+        return self if self.decode and not self._json_type else _ANY
+
+    @cached_property
+    def _json_type(self) -> type | None:
+        """For a collection, a mapping or a record: the type that it has in JSON."""
+        if self._fields:
+            return list if issubclass(self._kind, tuple) else dict
+        return dict if self._kind in MAPPINGS else list if self._kind in COLLECTIONS else None
 
     def _check_record(self, value: Any, levels: int) -> None:
         fields = _fields_of(value)
@@ -201,25 +236,25 @@ class _Shape:
         return decoder(types.GenericAlias(dict, (self._parts[0]._hint, Any)))
 
     @cached_property
-    def _parts(self) -> list["_Shape"]:
-        return [_Shape(each) for each in typing.get_args(self._hint) if each is not ...]
+    def _parts(self) -> list["Shape"]:
+        return [Shape(each) for each in typing.get_args(self._hint) if each is not ...]
 
     @cached_property
-    def _alternatives(self) -> list["_Shape"]:
+    def _alternatives(self) -> list["Shape"]:
         """The members of a union, or what a NewType or an alias stands for."""
         if self._kind in (typing.Union, types.UnionType):
             return self._parts
-        return [_Shape(getattr(self._hint, name)) for name in ("__supertype__", "__value__")
+        return [Shape(getattr(self._hint, name)) for name in ("__supertype__", "__value__")
                 if hasattr(self._hint, name)]
 
     @cached_property
-    def _fields(self) -> dict[str, "_Shape"]:
+    def _fields(self) -> dict[str, "Shape"]:
         with suppress(TypeError, ValueError):  # the constructor cannot be inspected
-            return {name: _Shape(hint) for name, hint in field_hints(self._kind).items()}
+            return {name: Shape(hint) for name, hint in field_hints(self._kind).items()}
         return {}
 
 
-_ANY = _Shape(Any)
+_ANY = Shape(Any)
 
 
 def _model_fields(model: Any) -> set[str]:

@@ -30,6 +30,7 @@ from ..base.options import checked
 from ..base.round_trip import require_unchanged
 from ..errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError, is_not_found
 from ..jobs.job import CURRENT_JOB
+from ..jobs.replayed_code import require_step
 from ..jobs.steps.states import ATTEMPT
 from ..protocol.message import (
     STEPS_LISTING, Call, Receipt, check_name, is_other_task, job_path, to_start)
@@ -391,7 +392,9 @@ class JobHandle(Generic[R]):
 
     async def _send(self, topic: str, value: object, message_id: str | None,
                     start: Call[Any] | None, is_async: bool) -> bool:
-        message_id = str(uuid4()) if message_id is None else message_id
+        if message_id is None:
+            require_step("send a message without an id")
+            message_id = str(uuid4())
         check_name("a topic", topic)
         check_name("the id of a message", message_id)
         require_unchanged(f"a message of the topic {topic}", value)

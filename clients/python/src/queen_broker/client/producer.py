@@ -18,6 +18,7 @@ from ..errors import BufferFullError, QueenError, name_job
 from ..jobs import tracing
 from ..jobs.middleware import Hook, around
 from ..jobs.registry import Registry
+from ..jobs.replayed_code import require_step
 from ..protocol import sql
 from ..protocol.brokers import Brokers
 from ..protocol.message import Message, NewJob, Receipt, encode
@@ -76,6 +77,7 @@ class Producer:
         return self.captured_by or self.default_recorder()
 
     async def push(self, job: NewJob, is_async: bool) -> Receipt:
+        require_step("enqueue")
         receipt = None
         staged: deque[_Staged] = deque()
         async with around(self._hooks(), job, is_async):
@@ -90,6 +92,7 @@ class Producer:
 
     async def push_many(self, jobs: Sequence[NewJob], is_async: bool) -> list[Receipt | Exception]:
         """Encodes every job before it sends one. The hooks end when their job is encoded."""
+        require_step("enqueue")
         messages: list[Message] = []
         try:
             for index, job in enumerate(jobs):

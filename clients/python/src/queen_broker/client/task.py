@@ -17,6 +17,7 @@ from ..errors import BrokerError, PartialEnqueueError, name_job
 from ..jobs.job import CURRENT_JOB, Handler
 from ..jobs.notices import FailureHook
 from ..jobs.registry import Registry, Schedule, to_cron
+from ..jobs.replayed_code import is_in_workflow
 from ..protocol.message import ONCE, Call, Debounce, Id, Message, NewJob, Receipt, check_priority
 from ..protocol.sql import SqlConnection
 from .producer import Producer
@@ -137,8 +138,10 @@ class Task(Generic[P, R, E]):
         """Describes a job for `Job.children`, `Job.invoke` or `JobHandle.send` to start."""
         if any(self._options.get(name) for name in ("delay", "at", "debounce", "connection")):
             raise ValueError("a child cannot have a delay, debounce or a connection")
-        # The values are checked in `encode`, which a replay does not call for a stored child.
-        self._signature.bind(*args, **kwargs)
+        # `encode` checks the arguments. A replay does not call it for a stored child, and a
+        # workflow cannot catch its error.
+        if not is_in_workflow():
+            self._signature.bind(*args, **kwargs)
 
         async def encode(
             is_async: bool, source: str | None, is_invoked: bool, priority: int
@@ -149,23 +152,30 @@ class Task(Generic[P, R, E]):
             job.track, job.priority, job.delay = True, max(job.priority, priority), 0
             return await self._producer.prepare_child(job, is_async, source)
 
-        return Call(encode, self._decode_result)
+        return Call(encode, self._decode_result, lambda: to_json(self._job(args, kwargs).payload))
 
     @overload
     def on_failure(self, hook: OnFailure, *, compensates: bool = ...) -> OnFailure: ...
     @overload
     def on_failure(self, *, compensates: bool = ...) -> Callable[[OnFailure], OnFailure]: ...
 
-    def on_failure(self, hook: FailureHook | None = None, *, compensates: bool = False) -> Any:
+    def on_failure(
+        self, hook: FailureHook | None = None, *, compensates: bool | None = None
+    ) -> Any:
         """Declares a function that receives each job of this task that dies or is cancelled.
 
         It runs at least once, as a job of its own with retries, whatever has ended the job.
 
-        compensates: It undoes steps. Once it has started, a retry needs `restart` or `force`.
+        compensates: It undoes steps. Once it has started, a retry needs `restart` or `force`. The
+            hook of a workflow must set this, to True or False.
         """
+        if compensates is None and self._handler.is_workflow:
+            raise TypeError(
+                f"a failure hook of workflow {self.name} needs compensates=True if it undoes "
+                "steps, so that no retry skips them as saved, and otherwise compensates=False")
         if compensates and not self._handler.stores_result:
             raise ValueError(f"task {self.name} must be tracked to have a hook that compensates")
-        return self._registry.add_hook(self._handler.on_failure, hook, compensates)
+        return self._registry.add_hook(self._handler.on_failure, hook, bool(compensates))
 
     def options(
         self, *,

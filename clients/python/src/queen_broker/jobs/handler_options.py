@@ -72,8 +72,6 @@ class HandlerOptions:
     no_retry_on: tuple[type, ...] = ()
     on_failure: list[DeclaredHook] = field(default_factory=list)
     batch: Batch | None = None
-    guesses_races: bool = True
-    """Whether `steps.race_guessing` applies to the handler's jobs."""
     resume_priority: int = 0
     """The least priority of a job that continues after a wait, and of its children."""
     check_args: Callable[[dict[str, object]], object] = dict

@@ -9,7 +9,6 @@ coroutine. Members that begin with an underscore are for the rest of the library
 worker, whose `Delivery` is a subclass of `Job`.
 """
 import json
-import math
 import threading
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from contextvars import ContextVar
@@ -17,11 +16,11 @@ from copy import copy
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from functools import cached_property
-from typing import Any, NamedTuple, NoReturn, TypeVar, overload
+from typing import Any, NoReturn, TypeVar, overload
 
 from ..base.arguments import to_json
 from ..base.background import blocking
-from ..base.durations import MAX_WAIT, Backoff, Duration, Time, check_retries, limit
+from ..base.durations import MAX_WAIT, Backoff, Duration, Time
 from ..base.iso import parse_time
 from ..base.options import checked
 from ..base.round_trip import require_unchanged
@@ -32,11 +31,12 @@ from ..protocol.queues import QueueSettings
 from .handler_options import DeclaredHook, HandlerOptions  # noqa: F401
 from .interruption import IN_MIDDLEWARE, Interruption as Interruption, new_event
 from .output import Output
-from .steps.children import Children
-from .steps.races import Winner
-from .steps.runner import StepOptions
+from .steps.children import Children, JoinOptions
+from .steps.fork import Winner
+from .steps.runner import NO_OPTIONS
 from .steps.states import Attempt, Operation
-from .steps.steps import JoinTimeout, Steps
+from .steps.steps import Steps
+from .steps.waits import ReceivedMessage, Signal
 
 T = TypeVar("T")
 Scalar = TypeVar("Scalar", str, bool, int, float)
@@ -45,22 +45,7 @@ Errors = type[BaseException] | Collection[type[BaseException]]
 
 DEFAULT_TIMEOUT = 3600
 MAX_EMITTED = 9999  # a transaction has at most 10,000 messages and acks
-_NO_OPTIONS = StepOptions()
-_STEP_BACKOFF = _NO_OPTIONS.backoff
-
-
-class Signal(NamedTuple):
-    """The result of `Job.wait_for_any`."""
-
-    name: str
-    value: Any
-
-
-class ReceivedMessage(NamedTuple):
-    """The result of `Job.receive`."""
-
-    topic: str
-    value: Any
+_STEP_BACKOFF = NO_OPTIONS.backoff
 
 
 @checked
@@ -297,13 +282,14 @@ class Job:
              timeout: Duration | None = None) -> Any:
         """Calls `function` unless its result is saved, and saves it.
 
-        returns: The type to which the saved JSON is converted. The default is the function's return
-            annotation. A lambda has none, so its result stays JSON.
+        The result keeps standard types, such as a Decimal or a tuple. An object becomes a dict.
+
+        returns: The type to which the result is converted. The default is the function's return
+            annotation.
         retries, backoff: As for a task, but for this step alone, before the handler sees a failure.
         timeout: Each call is then interrupted. If it stops, the step fails with StepOverrunError.
         """
-        options = _step_options(retries, backoff, timeout)
-        return blocking(self._tracked().step(name, function, options, returns))
+        return blocking(self._tracked().step(name, function, returns, retries, backoff, timeout))
 
     @overload
     async def step_async(self, name: str, function: Callable[[], Awaitable[T] | T], *,
@@ -323,8 +309,7 @@ class Job:
     async def step_async(self, name: str, function: Callable[[], Any], *, returns: object = None,
                          retries: int = 0, backoff: Backoff = _STEP_BACKOFF,
                          timeout: Duration | None = None) -> Any:
-        options = _step_options(retries, backoff, timeout)
-        return await self._tracked().step(name, function, options, returns)
+        return await self._tracked().step(name, function, returns, retries, backoff, timeout)
 
     @overload
     def invoke(self, name: str, call: Call[Awaitable[T]], timeout: Duration | None = ..., *,
@@ -335,14 +320,15 @@ class Job:
                cancel_on_timeout: bool = ...) -> T: ...
 
     def invoke(self, name: str, call: Call[Any], timeout: Duration | None = None, *,
-               cancel_on_timeout: bool = False) -> Any:
+               cancel_on_timeout: bool = True) -> Any:
         """Runs a task as a child, and returns its result or raises a copy of its error.
 
         Raises ChildFailedError if the child has ended in another way, such as a cancellation.
 
         cancel_on_timeout: The child never runs once this job has gone on without it: after a
             timeout, its error, a lost race or `forget`. It has stopped before the job continues. If
-            it completes instead, its result is returned, also to a branch of a `race`.
+            it completes instead, its result is returned, also to a branch of a `race`. With
+            False, it goes on.
         """
         return blocking(self.invoke_async(name, call, timeout, cancel_on_timeout=cancel_on_timeout))
 
@@ -356,31 +342,38 @@ class Job:
                            cancel_on_timeout: bool = ...) -> T: ...
 
     async def invoke_async(self, name: str, call: Call[Any], timeout: Duration | None = None, *,
-                           cancel_on_timeout: bool = False) -> Any:
-        return await self._tracked().invoke(name, call, JoinTimeout(timeout, cancel_on_timeout))
+                           cancel_on_timeout: bool = True) -> Any:
+        options = JoinOptions(timeout, cancels=cancel_on_timeout, owns=cancel_on_timeout)
+        return await self._tracked().invoke(name, call, options)
 
     def children(
         self, name: str, calls: Calls | Callable[[], Calls], timeout: Duration | None = None, *,
-        cancel_on_timeout: bool = False,
+        cancel_on_timeout: bool = False, allow_failures: bool = False,
     ) -> Children:
         """Creates a job for each `task.call(...)` once, and suspends until all have finished.
 
         A function that returns the calls is not called again once its list is stored.
+
+        allow_failures: Returns even if a child has not completed. Otherwise, that raises
+            ChildFailedError.
         """
-        return blocking(
-            self.children_async(name, calls, timeout, cancel_on_timeout=cancel_on_timeout))
+        return blocking(self.children_async(
+            name, calls, timeout, cancel_on_timeout=cancel_on_timeout,
+            allow_failures=allow_failures))
 
     async def children_async(
         self, name: str, calls: Calls | Callable[[], Calls | Awaitable[Calls]],
         timeout: Duration | None = None, *, cancel_on_timeout: bool = False,
+        allow_failures: bool = False,
     ) -> Children:
-        return await self._tracked().children(name, calls, JoinTimeout(timeout, cancel_on_timeout))
+        options = JoinOptions(timeout, cancel_on_timeout, requires_all=not allow_failures)
+        return await self._tracked().children(name, calls, options)
 
     def race(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
         """Returns the name and value of the first function to return, or raises the first error.
 
         The other branches take no further message and start no further step. If one of them has
-        invoked a child with `cancel_on_timeout`, that child is stopped before the race ends.
+        invoked a child, that child is stopped before the race ends.
 
         The child may complete before it can be stopped, as a payment might. Its branch then runs
         the steps that follow, so that it can record the result. That branch wins if it ends after
@@ -390,6 +383,18 @@ class Job:
 
     async def race_async(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
         return await self._tracked().race(name, branches)
+
+    def all(self, name: str, branches: Mapping[str, Callable[[], object]]) -> dict[str, Any]:
+        """Runs the functions side by side, and returns their values by name.
+
+        It raises the first error. The other branches then stop, as those of a `race` do.
+        """
+        return blocking(self._tracked().all(name, branches))
+
+    async def all_async(
+        self, name: str, branches: Mapping[str, Callable[[], object]]
+    ) -> dict[str, Any]:
+        return await self._tracked().all(name, branches)
 
     def continue_with(self, /, **args: object) -> NoReturn:
         """Starts a workflow's handler again with these arguments, and without its saved steps.
@@ -436,9 +441,7 @@ class Job:
     async def wait_for_any_async(
         self, name: str, signals: Collection[str], timeout: Duration = MAX_WAIT
     ) -> Signal:
-        if isinstance(signals, str):
-            raise StepError(f"the signals of {name} must be a list of names, not a string")
-        entry = await self._tracked().wait(name, list(signals), timeout, is_sleep=False)
+        entry = await self._tracked().wait(name, signals, timeout, is_sleep=False)
         return Signal(entry.get("signal") or name, entry["value"])
 
     def receive(
@@ -559,16 +562,6 @@ CURRENT_JOB: ContextVar[Job] = ContextVar("queen_broker.job")
 def current_job() -> Job:
     """Returns the job that the calling handler runs. Raises LookupError outside a handler."""
     return CURRENT_JOB.get()
-
-
-def _step_options(retries: int, backoff: Backoff, timeout: Duration | None) -> StepOptions:
-    """Validates the options of `Job.step`, and converts the timeout to seconds."""
-    if not retries and timeout is None:
-        return _NO_OPTIONS
-    check_retries(retries, backoff)
-    if not (length := limit("timeout", timeout)):  # `limit` gives infinity for None
-        raise ValueError("the timeout of a step must be positive")
-    return StepOptions(retries, backoff, length if length < math.inf else None)
 
 
 def time_in(envelope: Any, name: str) -> float | None:

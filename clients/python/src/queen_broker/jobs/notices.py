@@ -152,12 +152,10 @@ def route(
             return await finish()
         return finish() if later or any(map(inspect.isawaitable, results)) else None
 
-    # Two settings belong to the App, which is not known here: the object that reports misuses of
-    # the library, and the option `guess_races`. They are read from its tasks, which carry copies.
+    # The object that logs warnings belongs to the App, which is not known here. Its task has it.
     return Handler(lambda job: call(job) if is_async else complete(call(job)), is_async,
                    DEFAULT_TIMEOUT, retries=_RETRIES, backoff=_BACKOFF, is_hook=True,
-                   warnings=task.warnings if task else None,
-                   guesses_races=all(each.guesses_races for each in tasks.values()))
+                   warnings=task.warnings if task else None)
 
 
 def _require_done(result: Any) -> Any:

@@ -132,6 +132,8 @@ class Call(Generic[R]):
     `is_invoked`, and the least priority."""
     decode: Callable[[Any], R]
     """Converts the result."""
+    check: Callable[[], object]
+    """Raises if the task rejects the arguments."""
     is_invoked: bool = False
     """Whether the parent needs the child's result or error, even if its task stores none."""
 

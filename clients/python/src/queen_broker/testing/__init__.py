@@ -18,7 +18,7 @@ from ..base.arguments import to_json
 from ..base.durations import MAX_WAIT, Duration, milliseconds
 from ..client.handle import JobHandle
 from ..client.producer import rejected, resolved
-from ..errors import BrokerError, JobFailedError, StepError, UnknownTask, describe
+from ..errors import BrokerError, CodeError, JobFailedError, StepError, UnknownTask, describe
 from ..jobs.job import Handler, Job, as_batch
 from ..jobs.notices import NO_HOOK, SUFFIX
 from ..jobs.registry import Subscription
@@ -99,6 +99,7 @@ class Recorder:
 
     def skip(self, duration: Duration) -> None:
         """Lets time pass for the jobs that sleep or wait. They continue in the next `run`."""
+        self._wake()  # gives a time to the joins that have just ended
         self._now += milliseconds("duration", duration)
         self._wake()
 
@@ -106,7 +107,8 @@ class Recorder:
         """Runs the jobs that have a handler, their retries and the jobs that they enqueue.
 
         It skips delays, but a job that is postponed or given a delay meanwhile waits for the next
-        call. With `raise_errors`, it raises the error of a job that becomes a dead letter.
+        call. With `raise_errors`, it raises the error of a job that becomes a dead letter. It
+        always raises a CodeError.
         """
         hooks = self._registry.run_hooks()
         for recorded, execution in self._executions():
@@ -157,6 +159,8 @@ class Recorder:
                 await self.run_async()
             else:
                 self.run()
+        except CodeError:
+            raise
         except Exception as error:
             raise JobFailedError(f"a job is dead: {describe(error)}") from error
         finally:
@@ -242,12 +246,10 @@ class Recorder:
         name = kind in ("notice", "read") and parse_qs(text.partition("?")[2]).get("name")
         if kind == "notice":
             ended = job._failed
-            lists = [{"name": step, "created": len(each)} for step, each in ended.children.items()]
-            return {**ended._steps.listing(self._now),
-                    "children": ended._child_rows(name[0]) if name else lists}
+            return {"children": ended._child_rows(name[0])} if name else ended._listing(self._now)
         if kind == "read":
             return ({"next": None, "children": job._outcomes.get(name[0], [])} if name
-                    else job._steps.listing(self._now) | job._output.facts())
+                    else job._listing(self._now) | job._output.facts())
         write = json.loads(text)
         if job.state == "cancelled" and write.get("op") == "save":
             return self._save_late(job, write)
@@ -309,14 +311,15 @@ class Recorder:
                 child._parent = job
             if chunk.get("owned"):
                 job._steps.owned.add(chunk["name"])
-            timeout = chunk.get("timeoutMs", MAX_WAIT * 1000)
-            job._steps.add_wait({"name": chunk["name"], "join": True, "timeoutMs": timeout,
-                                 "parent": chunk.get("parent"),
-                                 "cancelOnTimeout": chunk.get("cancelOnTimeout")}, self._now)
+            rules = ("name", "parent", "timeoutMs", "cancelOnTimeout", "owned", "requiresAll")
+            job._steps.add_wait(
+                {"join": True, **{key: chunk[key] for key in rules if key in chunk}}, self._now)
         return {"status": "saved", "created": len(job._list)}
 
     def _wake(self) -> None:
         for job in self._jobs:
+            if job.children and job.state in UNFINISHED:
+                job._steps.note_joins(self._now)
             if job.waits_for and job._steps.resume(self._now):
                 job.state, job.waits_for = "waiting", None
 
@@ -334,6 +337,8 @@ class Recorder:
             else:
                 self._finish(job, delivery, delivery._failure or execution.error, own, raise_errors)
             self._show_groups(job._original)
+            if job._parent:
+                job._parent._steps.note_joins(self._now)
 
     def _show_groups(self, job: RecordedJob) -> None:
         if job._copies and not self._subscription(job):
@@ -372,6 +377,9 @@ class Recorder:
             job.waits_for = name if status == "suspended" else None
             if name and status == "postponed":  # its wait has finished meanwhile
                 job.state = "waiting"
+            if isinstance(error, CodeError):
+                job.last_error, job.error = outcome["error"], error
+                self._error = self._error or error
         else:
             job.failures += 1
             job.last_error, job._error_type = outcome["error"], outcome["errorType"]

@@ -37,6 +37,9 @@ def _current(job: Job) -> Iterator[None]:
     try:
         yield
     except BaseException as error:
+        halt = job._attempt.halted if job._attempt else None
+        if halt and halt.error and not isinstance(error, Exception):  # it has only unwound the task
+            raise halt.error.with_traceback(error.__traceback__) from None
         if not job.waits_for:
             raise
         raise StepError(f"a task that is called directly cannot wait for {job.waits_for}; "

@@ -52,6 +52,7 @@ class RecordedHandle(JobHandle[Any]):
 
     def _post(self, route: str, name: str, body: str) -> Future[bool]:
         sent, now = json.loads(body), self.recorder._now
+        self.recorder._wake()  # a join that has ended is the earlier event
         if route == "start":
             stored = self._send_or_start(name, sent)
         elif (job := self._job()) and route == "messages":
@@ -78,6 +79,7 @@ class RecordedHandle(JobHandle[Any]):
         if method == "DELETE":
             job._is_kept_dead = job.state == "dead"
             job._cancel()
+            self.recorder._wake()  # gives a time to the join that this may end
         elif job.state == "dead":
             job._revive(self.recorder._now, **(repair or {}))
         elif job.state in ("scheduled", *DUE) and not job.waits_for and not repair:

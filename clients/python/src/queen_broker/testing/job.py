@@ -56,7 +56,7 @@ class RecordedJob:
     """Of its current ending, for the failure hooks."""
 
     def __post_init__(self) -> None:
-        self._steps = StoredSteps(self._join, self._stop_step)
+        self._steps = StoredSteps(self._has_joined, self._join, self._stop_step)
         self._output = StoredOutput()
         self._origin = str(uuid4())
         self._delivery: Job | None = None
@@ -135,7 +135,8 @@ class RecordedJob:
     def _restart(self, keeps_messages: bool) -> StoredSteps:
         """Returns the steps that the job forgets."""
         earlier, self.children = self._steps, {}
-        self._steps = StoredSteps(self._join, self._stop_step, earlier.restarts + 1)
+        self._steps = StoredSteps(
+            self._has_joined, self._join, self._stop_step, earlier.restarts + 1)
         if keeps_messages:
             self._steps.take_messages_of(earlier)
             self._was_active |= earlier.has_read
@@ -144,11 +145,19 @@ class RecordedJob:
     def _all_children(self) -> list["RecordedJob"]:
         return [child for each in self.children.values() for child in each]
 
-    def _join(self, name: str) -> dict[str, int] | None:
-        if (counts := count_children(self.children[name])).unfinished:
-            return None
+    def _listing(self, now: int) -> Any:
+        lists = [{"name": name, "created": len(each),
+                  "finished": len(each) - count_children(each).unfinished}
+                 for name, each in self.children.items()]
+        return self._steps.listing(now) | {"children": lists}
+
+    def _has_joined(self, name: str) -> bool:
+        """Children mostly finish in order, so it starts with the last."""
+        return all(each.state not in UNFINISHED for each in reversed(self.children[name]))
+
+    def _join(self, name: str) -> dict[str, int]:
         self._outcomes[name] = self._child_rows(name)
-        return dict(zip(COUNTS, counts))
+        return dict(zip(COUNTS, count_children(self.children[name])))
 
     def _child_rows(self, name: str) -> list[Any]:
         return [

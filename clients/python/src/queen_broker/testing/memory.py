@@ -4,26 +4,40 @@ from collections import Counter
 from collections.abc import Callable
 from operator import itemgetter
 from time import time
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..base.arguments import to_json
 from ..base.durations import LONGEST_WAIT, MAX_WAIT
 from ..base.iso import parse_time
 from ..errors import BrokerError, StepError
 from ..jobs.steps.journal import FAILURES
+from ..jobs.steps.takes import TAKEN
 
 _MAX_BYTES = 64 * 2**20  # of all values; the broker's limit
 _MAX_SIGNALS = 1000  # the broker's limit
 _events = itertools.count()  # orders those of one millisecond
 
+_Time = tuple[int, int]
+"""The clock, and a number of `_events`."""
+
+
+class _Event(NamedTuple):
+    """What finishes a wait: a signal, a message, the end of its children or its deadline."""
+
+    at: _Time
+    kind: str
+    wait: Any
+    source: Any = None
+    """The signal or the message."""
+
 
 class StoredSteps:
     """`now` is the test mode's clock in milliseconds. A StepError is a rejection."""
 
-    def __init__(self, join: Callable[[str], Any], stop: Callable[[str], None],
-                 restarts: int = 0) -> None:
-        """`join` returns the counts of a step's children, once all have finished, and `stop`
-        cancels them."""
+    def __init__(self, has_joined: Callable[[str], bool], join: Callable[[str], Any],
+                 stop: Callable[[str], None], restarts: int = 0) -> None:
+        """The functions take the name of a step. `has_joined` says whether its children have all
+        finished, `join` then returns their counts, and `stop` cancels them."""
         self.entries: dict[str, Any] = {}
         self.pending: dict[str, Any] = {}
         self.signals: dict[str, Any] = {}
@@ -41,10 +55,9 @@ class StoredSteps:
         self._read: dict[str, Any] = {}  # by the name of the wait
         self._has_new_topic = False
         """Whether a topic has got its first unread message since the job was suspended."""
-        self._unready: set[str] = set()
-        """The waits that had no event when a message woke the job. Its first `await` skips them."""
         self._waking: tuple[list[str], int] | None = None
         """The waits that a wake has left to the handler, and its time, until the job goes on."""
+        self._has_joined = has_joined
         self._join = join
         self._stop = stop
         self._seq = itertools.count(1)
@@ -60,7 +73,7 @@ class StoredSteps:
                     if each["kind"] == kind and not (each.get("sleep") or each.get("stop"))}
 
         return {"steps": list(self.entries.values()), "signals": list(self.signals.values()),
-                "pending": self._remaining(list(self.pending), now), "children": [],
+                "pending": self._remaining(list(self.pending), now),
                 "messages": list(self._unread.values()), "timedOut": sorted(names("timeout")),
                 "uncertain": sorted((self._interrupted - names("step")) | names("unstorable")),
                 "restarts": self.restarts, "forgotten": self._forgotten}
@@ -103,6 +116,14 @@ class StoredSteps:
         self.pending[wait["name"]] = {**wait, "kind": kind, "deadline": now + length,
                                       "event": next(_events)}
 
+    def note_joins(self, now: int) -> None:
+        """Gives a time to each join whose children have just finished."""
+        for name, wait in self.pending.items():
+            if wait["kind"] == "join" and not self._has_joined(name):
+                wait.pop("joined", None)  # a dead child may have been retried
+            elif wait["kind"] == "join":
+                wait.setdefault("joined", (now, next(_events)))
+
     def resume(self, now: int) -> bool:
         """Returns whether a suspended job must run again.
 
@@ -111,17 +132,13 @@ class StoredSteps:
         A message of another topic wakes only a job that waits for nothing but one receive.
         """
         waits = [self.pending[name] for name in self.suspension if name in self.pending]
-        events = {wait["name"]: self._events(wait, self.suspension, now) for wait in waits}
-        if any(fields["kind"] == "message" for each in events.values() for _, _, fields in each):
-            self._unready = {name for name, each in events.items() if not each}
-            self._waking = [each["name"] for each in waits
-                            if events[each["name"]] and not each.get("join")], now
-            return True
-        if not (self._unread and len(waits) == 1 and "topics" in waits[0]):
+        only_receives = len(waits) == 1 and "topics" in waits[0]
+        topics = {topic for wait in waits for topic in wait.get("topics", ())}
+        if not any(only_receives or each["topic"] in topics for each in self._unread.values()):
             return self._finish_waits(self.suspension, now)
-        waits[0]["woke"] = next(_events)
-        resumes = self._has_new_topic or any(events.values())
-        self._waking = ([waits[0]["name"]], now) if resumes else None
+        if resumes := bool(
+                self._events(self.suspension, now) or only_receives and self._has_new_topic):
+            self._waking = [each["name"] for each in waits if not each.get("join")], now
         return resumes
 
     def take_waking_message(self) -> None:
@@ -130,19 +147,39 @@ class StoredSteps:
             self._finish_waits(*self._waking)
 
     def _finish_waits(self, names: list[str], now: int) -> bool:
-        """Finishes them in the order of their events. Returns whether any is finished."""
-        while events := [event for name in names if name in self.pending
-                         for event in self._events(self.pending[name], names, now)]:
-            _, wait, fields = min(events, key=lambda event: event[0])
-            if fields["kind"] == "message":
-                if any(name in self.entries for name in names):  # the receive may have lost a race
-                    break
-                self._read[wait["name"]] = self._unread.pop(fields.pop("id"))
-            if wait["name"] in self.owned or (
-                    fields["kind"] == "timeout" and wait.get("cancelOnTimeout")):
-                self._stop(wait["name"])
-            self._finish(wait, **fields)
-        return any(name in self.entries for name in names)
+        """Finishes them in the order of their events. Returns whether any is finished.
+
+        The handler may react by leaving a wait or by reaching a new one. A signal or a message
+        therefore finishes alone, and nothing else passes one that is untaken.
+        """
+        if any(name in self.entries for name in names):
+            return True
+        if not (events := self._events(names, now)):
+            return False
+        self._apply(events[0])
+        if events[0].kind not in TAKEN:
+            taken = self._taken()
+            untaken = [each["at"] for each in self._unread.values()] + [
+                each["at"] for name, each in self.signals.items() if name not in taken]
+            for event in events[1:]:
+                if all(event.at < each for each in untaken):
+                    self._apply(event)
+        return True
+
+    def _apply(self, event: _Event) -> None:
+        _, kind, wait, source = event
+        name, fields = wait["name"], {"value": source and source["value"]}
+        if kind == "signal":
+            fields["signal"] = source["name"]
+        elif kind == "message":
+            fields["topic"], self._read[name] = source["topic"], self._unread.pop(source["id"])
+        elif kind == "children":
+            fields["value"] = counts = self._join(name)
+            if event.at > _deadline_of(wait) and counts["completed"] < counts["total"]:
+                kind, fields["value"] = "timeout", None
+        if name in self.owned or kind == "timeout" and _cancels(wait):
+            self._stop(name)
+        self._finish(wait, kind=kind, **fields)
 
     def signal(self, name: str, value: object, now: int, is_dead: bool) -> bool:
         is_late = self.entries.get(name, {}).get("kind") == "timeout" and not is_dead and all(
@@ -200,7 +237,9 @@ class StoredSteps:
         self.owned -= set(forget)
         for name in self.reopened():
             if (entry := self.entries.pop(name)).get("join"):
-                self.add_wait({"name": name, "join": True, "parent": entry.get("parent")}, now)
+                rules = {key: entry.get(key)
+                         for key in ("parent", "cancelOnTimeout", "owned", "requiresAll")}
+                self.add_wait({"name": name, "join": True, **rules}, now)
 
     def reopened(self) -> list[str]:
         """Returns the finished waits for which a dead job waits again when it is retried."""
@@ -236,7 +275,8 @@ class StoredSteps:
         for wait in (each for each in waits if each["name"] not in self.entries):
             if used := taken.intersection(wait.get("signals", ())):
                 return {"status": "rejected", "name": wait["name"],
-                        "error": f"another wait has taken the signal {min(used)}"}
+                        "error": f"an earlier wait has taken the signal {min(used)}; use messages "
+                                 "for an event that repeats"}
             if wait.get("stop") and wait["name"] not in self.pending:
                 return {"status": "rejected", "name": wait["name"],
                         "error": "the step has no children"}
@@ -247,32 +287,34 @@ class StoredSteps:
             elif "topics" in wait and "topics" in (stored := self.pending[wait["name"]]):
                 # The old topics stay, because their senders may not have changed.
                 stored["topics"] = list(dict.fromkeys(stored["topics"] + wait["topics"]))
-        at_wake, self._unready = [name for name in names if name not in self._unready], set()
-        has_finished = self._finish_waits(at_wake, now) or self._finish_waits(names, now)
-        if not has_finished and suspend:
+        if not self._finish_waits(names, now) and suspend:
             self.suspension, self._has_new_topic, self._waking = names, False, None
             return {"status": "suspended"}
         return {"status": "saved", "pending": self._remaining(names, now),
                 "steps": [each for name, each in self.entries.items() if name in names]}
 
-    def _events(
-        self, wait: Any, names: list[str], now: int
-    ) -> list[tuple[tuple[int, int], Any, Any]]:
-        """Each has its time, its wait, and the fields of the entry that it would write."""
-        deadline = wait["deadline"], wait["event"]
-        events = [(each["at"], wait, dict(kind="signal", signal=name, value=each["value"]))
-                  for name in wait.get("signals", ())
-                  if (each := self.signals.get(name)) and name not in self._taken()]
-        each = "topics" in wait and self._next_message(wait, names)
-        if each and not _is_too_late(each, wait):
-            fields = {key: each[key] for key in ("id", "topic", "value")}
-            events.append((each["at"], wait, dict(fields, kind="message")))
-        if counts := wait.get("join") and self._join(wait["name"]):
-            events.append(((now, wait["event"]), wait, dict(kind="children", value=counts)))
-        # A signal counts even after the deadline, because its sender has been told so.
-        if not events and wait["deadline"] <= now:
-            events.append((deadline, wait, dict(kind="timeout", value=None)))
-        return events
+    def _events(self, names: list[str], now: int) -> list[_Event]:
+        """Returns the event of each wait that has one, the earliest first."""
+        self.note_joins(now)
+        taken = self._taken()
+        found = (self._event_of(self.pending[name], names, taken, now)
+                 for name in dict.fromkeys(names) if name in self.pending)
+        return sorted(filter(None, found), key=lambda event: event.at)
+
+    def _event_of(self, wait: Any, names: list[str], taken: set[str], now: int) -> _Event | None:
+        """A message or a join after the deadline is too late. A signal is not, because its sender
+        was told that it is stored. Nor is a join that would have cancelled its children."""
+        deadline = _deadline_of(wait)
+        if signals := [self.signals[name] for name in wait.get("signals", ())
+                       if name in self.signals and name not in taken]:
+            first = min(signals, key=itemgetter("at"))
+            return _Event(first["at"], "signal", wait, first)
+        message = "topics" in wait and self._next_message(wait, names)
+        if message and message["at"] < deadline:
+            return _Event(message["at"], "message", wait, message)
+        if "joined" in wait and (wait["joined"] < deadline or _cancels(wait)):
+            return _Event(wait["joined"], "children", wait)
+        return _Event(deadline, "timeout", wait) if wait["deadline"] <= now else None
 
     def _next_message(self, wait: Any, names: list[str]) -> Any:
         """A topic belongs to the last of the named waits that has it."""
@@ -295,7 +337,9 @@ class StoredSteps:
                 for name in names if (each := self.pending.get(name))]
 
 
-def _is_too_late(message: Any, wait: Any) -> bool:
-    """Whether a message came after a receive's deadline, while the woken job had not run yet."""
-    time, event = message["at"]
-    return bool(event > wait.get("woke", event) and time >= wait["deadline"])
+def _cancels(join: Any) -> bool:
+    return bool(join.get("cancelOnTimeout") or join.get("stop"))
+
+
+def _deadline_of(wait: Any) -> _Time:
+    return wait["deadline"], wait["event"]

@@ -1,7 +1,7 @@
 // The public types of steps: the methods that a tracked job offers its handler, with their options and results.
 // `Attempt` implements the methods, and the manual's reference is generated from the comments. For how steps work,
 // start with steps.ts.
-import type { Saved } from '../../base/arguments.js';
+import type { StepValue } from '../../base/arguments.js';
 import type { Duration, Time } from '../../base/durations.js';
 import type { Table } from '../../base/options.js';
 import type { Message } from '../../protocol/message.js';
@@ -26,10 +26,18 @@ export interface Call<Result = unknown> {
    * @internal
    */
   encode(isEncrypted?: () => Promise<boolean>, leastPriority?: number, source?: string): Promise<Message>;
+  /**
+   * Rejects if the task does not accept the arguments or the options.
+   * @internal
+   */
+  check(): Promise<void>;
 }
 
 /** The children of `job.children`: a list of calls, or a function that returns one. */
-export type Calls = Iterable<Call> | (() => Iterable<Call> | PromiseLike<Iterable<Call>>);
+export type Calls<Child extends Call = Call> = Iterable<Child> | (() => Iterable<Child> | PromiseLike<Iterable<Child>>);
+
+/** The result of a call, or of any in a union of calls. */
+export type ResultOf<Child> = Child extends Call<infer Result> ? Result : never;
 
 /** The options of `job.progress`. */
 export interface ProgressOptions {
@@ -38,11 +46,11 @@ export interface ProgressOptions {
 }
 
 /** The number of children that have finished in each way. */
-export interface Children extends ChildCounts {
+export interface Children<Result = unknown> extends ChildCounts {
   /** The number of children that have not completed. */
   readonly failed: number;
   /** Yields the outcomes in the order of the calls, and reads them page by page. */
-  outcomes(): AsyncIterable<ChildOutcome>;
+  outcomes(): AsyncIterable<ChildOutcome<Result>>;
 }
 
 /** The options of `Job.step`. */
@@ -68,7 +76,7 @@ export interface WaitOptions {
 export interface JoinOptions extends WaitOptions {
   /**
    * The timeout cancels the unfinished children, and the wait rejects only when they have stopped. If they all complete
-   * instead, it resolves as usual.
+   * instead, it resolves as usual. The default is true for `invoke`, and false for `children`.
    *
    * With `invoke`, the child is also stopped whenever its parent gives it up in another way: before the parent gets the
    * child's error, when the `invoke` loses a `race`, and when the parent is retried with `forget` for this step.
@@ -76,13 +84,24 @@ export interface JoinOptions extends WaitOptions {
   cancelOnTimeout?: boolean;
 }
 
-/** The functions of `RunningJob.race`, by name. */
+/** The options of `Job.children`. */
+export interface ChildrenOptions extends JoinOptions {
+  /** Resolves even if a child has not completed. Otherwise, that rejects with a `ChildFailedError`. */
+  allowFailures?: boolean;
+}
+
+/** The functions of `RunningJob.race` or `RunningJob.all`, by name. */
 export type RaceBranches = Readonly<Record<string, () => unknown>>;
 
 /** The result of `RunningJob.race`. */
 export type Winner<Branches extends RaceBranches = RaceBranches> = {
   [Name in keyof Branches & string]: { readonly name: Name; readonly value: Awaited<ReturnType<Branches[Name]>> };
 }[keyof Branches & string];
+
+/** The result of `RunningJob.all`. */
+export type Values<Branches extends RaceBranches = RaceBranches> = {
+  -readonly [Name in keyof Branches]: Awaited<ReturnType<Branches[Name]>>;
+};
 
 /** The result of `Job.waitForAny`. */
 export interface Signal<Name extends string = string, Value = unknown> {
@@ -99,14 +118,19 @@ export interface ReceivedMessage<Topic extends string = string, Value = unknown>
 /** The methods of a tracked job. `name` identifies a step or a wait in all attempts, and may be used once in each. */
 export interface JobSteps {
   /**
-   * Calls `run` unless an earlier attempt has saved its result. Returns the result as it is after a trip through JSON.
+   * Calls `run` unless an earlier attempt has saved its result. Returns the result as it is after a trip through JSON,
+   * except that sets and maps survive.
    */
-  step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<Saved<Value>>;
+  step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<StepValue<Value>>;
   /**
-   * Creates the children, and waits until all have finished in any way. Once they are stored, later attempts neither
+   * Creates the children, and waits until all have finished. Once they are stored, later attempts neither
    * create them again nor call a function that was given as `calls`.
    */
-  children(name: string, calls: Calls, options?: JoinOptions): Promise<Children>;
+  children<Child extends Call>(
+    name: string,
+    calls: Calls<Child>,
+    options?: ChildrenOptions,
+  ): Promise<Children<ResultOf<Child>>>;
   /**
    * Runs a task as a child, and returns its result or rejects with a copy of its error.
    * Rejects with a `ChildFailedError` if the child has ended in another way, such as a cancellation.
@@ -140,5 +164,7 @@ export const STEP: Table<StepOptions> = { retries: 'number', backoffMs: 'msPair'
 export const WAIT: Table<WaitOptions> = { timeoutMs: 'ms' };
 
 export const JOIN: Table<JoinOptions> = { ...WAIT, cancelOnTimeout: 'boolean' };
+
+export const CHILDREN: Table<ChildrenOptions> = { ...JOIN, allowFailures: 'boolean' };
 
 export const PROGRESS: Table<ProgressOptions> = { wait: 'boolean' };

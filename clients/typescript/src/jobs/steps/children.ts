@@ -1,10 +1,10 @@
 // The requests behind `job.children` and `job.invoke`, for `Steps`. A child is a tracked job that another job, its
 // parent, starts and waits for. This file sends a list of children to the broker, and later reads their outcomes.
 import { randomUUID } from 'node:crypto';
-import { ChildFailedError, StepError } from '../../base/errors.js';
+import { ChildFailedError, CodeError, describe, StepError } from '../../base/errors.js';
 import { MAX_CHARACTERS, MAX_ITEMS, takeBatch } from '../../protocol/request-size.js';
 import { isLost, readResult } from '../../protocol/results.js';
-import type { ChildOutcome } from '../../protocol/status.js';
+import type { ChildCounts, ChildOutcome } from '../../protocol/status.js';
 import { members, type ChildRow, type StepRequest, type StepResponse } from '../../protocol/steps.js';
 import type { Call } from './api.js';
 import type { SavedError } from './saved-error.js';
@@ -12,9 +12,13 @@ import type { SavedError } from './saved-error.js';
 /** Sends a request for the parent's steps. */
 type Send = (...request: StepRequest) => Promise<StepResponse>;
 
+/** The library or the broker has rejected a list of children. */
+export class InvalidList extends StepError {}
+
 /**
  * Stores the children, in chunks that fit into a request. `head` has the fields that every chunk repeats. Each child
- * gets at least the parent's `resumePriority`.
+ * gets at least the parent's `resumePriority`. It throws an `InvalidList`, or a `CodeError` if a task rejects the
+ * arguments of its call.
  *
  * With `asList`, no child starts until the last chunk has arrived, and the first complete list wins. A stored history may
  * have a list that was begun without it. Each chunk then starts at once, and the response says how many children the
@@ -22,13 +26,13 @@ type Send = (...request: StepRequest) => Promise<StepResponse>;
  */
 export async function sendChildren(
   send: Send,
-  head: object,
+  head: { name: string },
   calls: Call[],
   asList: boolean,
   parent: { queue: string; isEncrypted?: boolean; resumePriority?: number },
 ): Promise<void> {
   if (!calls.every((call) => typeof call?.encode === 'function')) {
-    throw new StepError("a child must be the result of a task's method call");
+    throw new InvalidList("a child must be the result of a task's method call");
   }
   // The id lets the broker discard the incomplete list of an earlier attempt.
   const list = asList ? randomUUID() : undefined;
@@ -36,6 +40,13 @@ export async function sendChildren(
   // If a child's queue has to be created, it is encrypted like its parent. The empty path reads the parent's status.
   const isEncrypted = () => (encrypted ??= send('read', '').then((job) => job.encrypted === true));
   const source = parent.isEncrypted ? parent.queue : undefined;
+  // An error may be that of middleware or of the broker, and not of the arguments.
+  const explain = (call: Call) => async (error: unknown) => {
+    await call.check().catch((cause: unknown) => {
+      throw new CodeError(`a child of step ${head.name} is invalid: ${describe(cause)}`);
+    });
+    throw error;
+  };
   /** The JSON of the calls from index `first` on that are encoded but not yet stored. `size` is their total length. */
   const encoded: string[] = [];
   let size = 0;
@@ -45,7 +56,9 @@ export async function sendChildren(
     // Encoding runs the enqueue middleware, so each call is encoded only once, even if its chunk has to be split.
     while (first + encoded.length < calls.length && encoded.length < maxItems && size <= MAX_CHARACTERS) {
       const call = calls[first + encoded.length]!;
-      const { json } = await call.encode(asList ? isEncrypted : undefined, parent.resumePriority, source);
+      const { json } = await call
+        .encode(asList ? isEncrypted : undefined, parent.resumePriority, source)
+        .catch(explain(call));
       encoded.push(json);
       size += json.length;
     }
@@ -58,7 +71,9 @@ export async function sendChildren(
       maxItems = items.length >> 1;
       continue;
     }
-    if (status === 'rejected') throw new StepError(error);
+    // Whether a job id is in use depends on other jobs, so that is an ordinary failure.
+    if (status === 'rejected' && error!.endsWith(' is in use')) throw new StepError(error);
+    if (status === 'rejected') throw new InvalidList(`cannot create the children of ${head.name}: ${error}`);
     // `created` counts all children in the broker. Without `asList`, it may include those of an earlier attempt.
     const stored = asList ? items.length : created! - first;
     for (const { length } of encoded.splice(0, stored)) size -= length;
@@ -78,6 +93,13 @@ export function toError(name: string, child: ChildOutcome, rebuild: (saved: Save
   if ('classes' in Object(result)) return rebuild(result as SavedError);
   const text = `the child ${jobId} of step ${name} is ${state}${error ? `: ${error}` : ''}`;
   return new ChildFailedError(text, state as ChildFailedError['state']);
+}
+
+/** Returns the error with which `children` rejects if some have not completed. */
+export function toCountError(name: string, { total, completed, dead, cancelled }: ChildCounts): ChildFailedError {
+  const advice = 'retry the job with `children`, or pass allowFailures: true to go on without them';
+  const text = `${total - completed} of the ${total} children of step ${name} have not completed; ${advice}`;
+  return new ChildFailedError(text, dead > 0 ? 'dead' : cancelled > 0 ? 'cancelled' : 'removed');
 }
 
 /** Yields the outcomes of the children of step `name`, and reads them page by page. */

@@ -37,7 +37,7 @@ export async function continueWith(
   const operation = replay.open(CONTINUE, 'wait');
   let value: unknown;
   try {
-    if (scope?.step ?? scope?.branch) fail('a workflow cannot continue inside a step or a race');
+    if (scope?.step ?? scope?.branch?.races.length) fail('a workflow cannot continue inside a step or a race');
     value = JSON.parse(toStored({ ...(job.payload as object), args: await workflow.toArgs(args) }, MAX_STEP_BYTES));
   } catch (error) {
     fail(`the arguments of the next run are invalid: ${describe(error)}`);

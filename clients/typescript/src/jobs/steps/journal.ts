@@ -6,15 +6,14 @@
 //
 // To halt is to end the attempt whatever its handler does.
 import { describe, StepError } from '../../base/errors.js';
-import { toStored } from '../../protocol/message.js';
 import {
   LISTING_PATH,
-  MAX_STEP_BYTES,
   members,
   RENEW,
   type Entry,
   type Pending,
   type StepResponse,
+  type Types,
 } from '../../protocol/steps.js';
 import { OUTPUT } from '../output.js';
 import { labelsIn } from './race-names.js';
@@ -22,12 +21,14 @@ import type { Replay } from './replay.js';
 import { toSaved } from './saved-error.js';
 import type { Failure, Operation } from './states.js';
 import type { StepJob } from './step-job.js';
+import { encodeValue } from './value-types.js';
 
 /** The members of a save besides its name and value. Without `kind`, it saves the value of a step. */
 interface Fields {
   kind?: Entry['kind'] | 'attempt';
   attempts?: number;
   timeoutMs?: number;
+  types?: Types;
 }
 
 /** The stored records of one job, as one attempt knows them. */
@@ -91,6 +92,7 @@ export class Journal {
     if (listing.outputBytes !== undefined) job[OUTPUT].resume(listing);
     for (const entry of listing.steps!) this.entries.set(entry.name, entry);
     for (const pending of listing.pending!) this.pending.set(pending.name, pending);
+    replay.storedEvents.load(listing);
     replay.takes.load(listing.steps!, listing.pending!);
     for (const { name, parent } of this.records) {
       this.names.add(name);
@@ -118,15 +120,14 @@ export class Journal {
    */
   async save(step: Operation, value: unknown): Promise<Entry> {
     const { name } = step;
-    let json: string;
+    let json: string, types: Types | undefined;
     try {
-      json = toStored(value, MAX_STEP_BYTES);
+      ({ json, types } = encodeValue(value));
     } catch (error) {
       return this.#saveUnstorable(step, describe(error));
     }
     step.move('saving');
-    // A save without further fields stores the value of a step.
-    const response = await this.#write(step, {}, json);
+    const response = await this.#write(step, { types }, json);
     step.move('active');
     if (!response) {
       // The save has failed and halted the attempt, so the step has run but may have no entry.
@@ -135,7 +136,7 @@ export class Journal {
     }
     if (response.error) return this.#saveUnstorable(step, response.error);
     if ('value' in response) return { ...response, name } as Entry; // an earlier write has won
-    return { name, kind: 'step', seq: response.seq, value: JSON.parse(json) };
+    return { name, kind: 'step', seq: response.seq, value: JSON.parse(json), types };
   }
 
   /**

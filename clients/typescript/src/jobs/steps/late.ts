@@ -36,7 +36,9 @@ export interface Late {
  */
 export function findLate(first: Branch, others: readonly Branch[], stopped: readonly string[]): Late | undefined {
   const completed = others.filter((each) => each.hasCompletedChild).map(({ name }) => name);
-  const takers = others.filter((each) => each.hasUnusedTake && !each.hasCompletedChild).map(({ name }) => name);
+  const takers = others
+    .filter((each) => each.unusedTake !== undefined && !each.hasCompletedChild)
+    .map(({ name }) => name);
   // A branch with a completed child must be able to win. Otherwise, a card that has paid could be followed by a
   // fallback that pays again. If `first` has such a child itself, it wins, and other completed children get no turn.
   const late = first.hasCompletedChild ? takers : [...takers, ...completed];

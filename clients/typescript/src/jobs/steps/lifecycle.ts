@@ -17,7 +17,7 @@ import type { Handler } from '../job.js';
 import type { Branches } from './branches.js';
 import type { Functions } from './functions.js';
 import type { Journal } from './journal.js';
-import { checked, leftBranch } from './misuse.js';
+import { checked, leftBranch, type Misuses } from './misuse.js';
 import type { OwnedChildren } from './owned.js';
 import type { Replay } from './replay.js';
 import type { Rules } from './rules.js';
@@ -44,14 +44,13 @@ interface Parts {
   readonly functions: Functions;
   readonly branches: Branches;
   readonly owned: OwnedChildren;
+  readonly misuses: Misuses;
 }
 
 /** Takes the operations of one attempt through their states, and keeps track of how far the handler has come. */
 export class Lifecycle {
   /** The operations that the handler has reached in this attempt, by name. */
   readonly reached = new Map<string, Operation>();
-  /** Whether a workflow's handler is running, as opposed to the middleware before or after it. */
-  inHandler = false;
   /**
    * The highest `seq` of the entries that the handler has seen. The broker numbers entries in the order of their
    * writes.
@@ -78,6 +77,7 @@ export class Lifecycle {
   readonly #functions: Functions;
   readonly #branches: Branches;
   readonly #owned: OwnedChildren;
+  readonly #misuses: Misuses;
 
   constructor(job: StepJob, handler: Handler, log: Logger, parts: Parts) {
     this.#job = job;
@@ -89,6 +89,7 @@ export class Lifecycle {
     this.#functions = parts.functions;
     this.#branches = parts.branches;
     this.#owned = parts.owned;
+    this.#misuses = parts.misuses;
   }
 
   /**
@@ -103,14 +104,20 @@ export class Lifecycle {
     owns = false,
   ): Promise<Entry> {
     const replay = this.#replay;
-    // First stop the owned children whose `invoke` a deploy has removed from a race. Skip that while a saved failure is
+    // First stop the owned children that the handler has left behind. Skip that while a saved failure is
     // `unfollowed`, which means that the handler has not reached the operation to which an earlier attempt went on from
     // it. The handler then starts nothing, and may reach the `invoke` in its next attempt.
     const stopping =
       this.#branches.unfollowed.length === 0 && this.#owned.stopBefore(name, owns, this.#functions.scope);
     if (stopping) await stopping;
-    const operation = this.reach(name, sort);
+    let operation: Operation | undefined;
+    try {
+      operation = this.reach(name, sort);
+    } catch (error) {
+      return this.#misuses.reject(error);
+    }
     if (!operation) return new Promise(() => undefined);
+    this.#misuses.checkReceives(operation);
     try {
       // In a late race (late.ts), the branches go on one after another, and this one may have to wait.
       if (operation.branch && operation.isDeferred) await replay.pause(operation, 'deferred');
@@ -122,7 +129,8 @@ export class Lifecycle {
       if (replay.halted || this.#job.interruption) await replay.block(operation);
       const stored = this.#journal.entries.get(name);
       const pending = this.#journal.pending.get(name);
-      this.#claimName(name, sort, (stored ?? pending)?.kind);
+      const misuse = this.#claimName(operation, sort, (stored ?? pending)?.kind);
+      if (misuse) await misuse;
       // The step has run in an earlier attempt, but its value could not be stored. It must not run again.
       if (stored?.kind === 'unstorable') {
         this.#journal.haltAtUnstorable(name, (stored.value as { message: string }).message);
@@ -148,7 +156,8 @@ export class Lifecycle {
       // Record whether a wait has taken a signal or a message, which decides who goes first in a race (rivals.ts). A
       // step changes nothing here, because it is what handles that message.
       for (const branch of sort === 'step' ? [] : operation.branches) {
-        branch.hasTaken = branch.hasUnusedTake = TAKEN.includes(entry.kind);
+        branch.hasTaken = branch.isHandling = TAKEN.includes(entry.kind);
+        branch.unusedTake = branch.hasTaken ? name : undefined;
       }
       this.#seen = Math.max(this.#seen, failure?.after ?? seq);
       if (!failure) return entry;
@@ -177,16 +186,23 @@ export class Lifecycle {
     }
   }
 
-  /** Checks that a stored record of this name has a matching kind, and that the job stays within the limit of names. */
-  #claimName(name: string, sort: keyof typeof KINDS, storedKind?: string): void {
+  /**
+   * Checks that a stored record of this name has a matching kind, and that the job stays within the limit of names.
+   * Returns a promise, which never resolves, only if a check fails.
+   */
+  #claimName(operation: Operation, sort: keyof typeof KINDS, storedKind?: string): Promise<never> | undefined {
+    const { name } = operation;
     const { names } = this.#journal;
     if (storedKind && !KINDS[sort].includes(storedKind)) {
-      throw new StepError(`${name} is now a ${sort}, but an earlier attempt has stored it with the kind ${storedKind}`);
+      const text = `${name} is now a ${sort}, but an earlier attempt has stored it with the kind ${storedKind}`;
+      return this.#misuses.fail(new StepError(`${text}; give it a new name`), operation);
     }
     if (!names.has(name) && names.size >= MAX_NAMES) {
-      throw new StepError(`cannot start ${name}: a job has at most ${MAX_NAMES} steps and waits`);
+      const text = `cannot start ${name}: a job has at most ${MAX_NAMES} steps and waits`;
+      return this.#misuses.reject(new StepError(`${text}; use continueWith, or give each item to a child`), operation);
     }
     names.add(name);
+    return undefined;
   }
 
   /**
@@ -196,20 +212,25 @@ export class Lifecycle {
   reach(name: string, sort: keyof typeof KINDS): Operation | undefined {
     this.checkTracked();
     const { scope } = this.#functions;
-    const isWorkflowMiddleware = !this.#rules.catchesHalts && !this.inHandler && !scope;
+    const isWorkflowMiddleware = !this.#rules.catchesHalts && !this.#replay.inHandler && !scope;
     if (isWorkflowMiddleware) throw new StepError('the middleware of a workflow cannot use steps');
     this.warnIfSuspended();
     const parent = scope?.step;
     // `parent?.hasEnded` is false only inside a step that has not ended.
     if (this.#replay.ended && parent?.hasEnded !== false) return undefined;
     checked(() => checkName('the name of a step', name));
-    if (this.reached.has(name)) throw new StepError(`the step name ${name} is used twice in one attempt`);
+    if (this.reached.has(name)) {
+      throw new StepError(
+        `the step name ${name} is used twice in one attempt; in a loop, add the item's id to the name`,
+      );
+    }
     const operation = this.#replay.open(name, sort, scope);
     operation.hasEntry = this.#journal.entries.has(name);
     this.reached.set(name, operation);
     this.#journal.unreachedInRaces.delete(name);
     this.#branches.reach(operation);
-    operation.follows = this.#branches.unfollowed;
+    // The step that saves a race's winner is new if a deploy has put old code into that race.
+    if (!this.#owned.endedRaces.includes(name)) operation.follows = this.#branches.unfollowed;
     // `ahead` has the records that are yet to be replayed, and no log line or progress is stored until it is empty. A
     // name must thus leave it before any code that may be running for the first time. That can be the code after a
     // wait: the last attempt may have suspended at a sleep that has ended since. A wait, like a step with a retry

@@ -1,7 +1,120 @@
-// Creates the errors for a handler that uses its steps wrongly, for `Steps` and `Lifecycle`. They are `StepError`s,
-// which make the job a dead letter unless the handler catches them, because a retry would not correct a misuse.
-import { describe, StepError } from '../../base/errors.js';
-import type { Failure } from './states.js';
+// Ends an attempt whose handler uses its steps wrongly, so that no `catch` can hide the mistake. A loop that catches the
+// error of each item would otherwise complete without its steps.
+//
+// A *misuse*, such as a repeated name or an exceeded limit, makes a workflow's job a dead letter. An *error in the code*
+// only postpones the job, because jobs that are healthy can meet one after a deploy.
+import { CodeError, describe, StepError, Suspended } from '../../base/errors.js';
+import type { Logger } from '../../base/logger.js';
+import { miscoded } from '../outcome.js';
+import type { Functions } from './functions.js';
+import type { Journal } from './journal.js';
+import type { Replay } from './replay.js';
+import type { Failure, Operation } from './states.js';
+import type { StepJob } from './step-job.js';
+
+/**
+ * Handles the mistakes of one attempt. A method that takes an `operation` blocks that one, which is the caller's. Its
+ * promise never settles in a workflow.
+ */
+export class Misuses {
+  /** Whether a misuse has ended the attempt, and at which operation. */
+  hasFailed = false;
+  failedAt?: string;
+  readonly #job: StepJob;
+  readonly #log: Logger;
+  readonly #replay: Replay;
+  readonly #journal: Journal;
+  readonly #functions: Functions;
+
+  constructor(job: StepJob, log: Logger, replay: Replay, journal: Journal, functions: Functions) {
+    this.#job = job;
+    this.#log = log;
+    this.#replay = replay;
+    this.#journal = journal;
+    this.#functions = functions;
+  }
+
+  /** Whether the caller gets an ordinary error, as it does in a task, in middleware and inside a step. */
+  get areCatchable(): boolean {
+    return !this.#replay.inHandler || this.#replay.ended !== undefined || this.#functions.scope?.step !== undefined;
+  }
+
+  /** Ends the attempt for a misuse. If an earlier attempt has got past this place, the job is only postponed. */
+  reject(error: unknown, operation?: Operation): Promise<never> {
+    const isHealthy = this.#journal.ahead.size > 0 && !this.areCatchable;
+    return isHealthy ? this.awaitCorrection(describe(error), operation) : this.fail(error, operation);
+  }
+
+  /** Like `reject`, for an error that fails the job wherever it happens. */
+  async fail(error: unknown, operation?: Operation): Promise<never> {
+    if (this.areCatchable) throw error;
+    if (!this.#replay.halted) [this.hasFailed, this.failedAt] = [true, operation?.name];
+    this.#replay.halt(error);
+    return this.#block(operation);
+  }
+
+  /** Ends the attempt for an error in its code. */
+  awaitCorrection(text: string, operation?: Operation): Promise<never> {
+    this.#postpone(text);
+    return this.#block(operation);
+  }
+
+  /**
+   * Ends the attempt if a workflow's own code has made the call, outside its steps. Returns `undefined` otherwise.
+   *
+   * While a step runs, the call may be that step's, whose context a shared limiter has lost. It then passes, and a replay
+   * finds it if it is not.
+   */
+  requireStep(action: string): Promise<never> | undefined {
+    const { scope, isRunning } = this.#functions;
+    const { inHandler, ended, halted } = this.#replay;
+    // A handler that has not awaited its first such call goes on after the end of its attempt.
+    const isLive = (inHandler && !ended && !isRunning) || halted?.outcome?.errorType === CodeError.name;
+    if (!scope || scope.step || !isLive) return undefined;
+    const advice = 'because it repeats the rest whenever it wakes; move the call into job.step';
+    return this.awaitCorrection(`a workflow can ${action} only inside a step, ${advice}`);
+  }
+
+  /**
+   * Halts the attempt if an operation that has just been reached would be open together with a receive, outside
+   * `job.race` and `job.all`.
+   *
+   * After `Promise.race`, a receive that has lost would take the next message, which nobody reads. The library cannot
+   * tell it from one that is still wanted, so it accepts neither.
+   */
+  checkReceives(reached: Operation): void {
+    if (reached.branch?.hasLost) return;
+    for (const other of this.#replay.operations) {
+      const beginsTogether = reached.sort === 'receive' && other.sort !== 'request' && other.turn === reached.turn;
+      if (!((other.sort === 'receive' || beginsTogether) && isBeside(other, reached))) continue;
+      const [receive, work] = other.sort === 'receive' ? [other, reached] : [reached, other];
+      return this.#postpone(
+        `${work.name} runs beside the receive ${receive.name}, which could take a message that nobody reads; ` +
+          'put them into two branches of job.race or job.all',
+      );
+    }
+  }
+
+  #postpone(text: string): void {
+    if (this.#replay.halted) return;
+    const outcome = miscoded(new CodeError(text), this.#job.enqueuedAt);
+    this.#log.error(`${this.#job.toString()} is postponed until its code is corrected: ${outcome.error}`);
+    this.#replay.halt(new Suspended(text), outcome);
+  }
+
+  #block(operation?: Operation): Promise<never> {
+    return operation ? this.#replay.block(operation) : this.#replay.blockAt('a mistake', this.#functions.scope);
+  }
+}
+
+/** Whether `other` is still wanted, and no call of `race` or `all` separates it from `reached`. */
+function isBeside(other: Operation, reached: Operation): boolean {
+  // An operation inside a step counts as that step.
+  let peer: Operation | undefined = other;
+  while (peer && peer.parent !== reached.parent) peer = peer.parent;
+  if (!peer || peer === reached || other.hasEnded || other.branch?.hasLost || peer.branch?.hasLost) return false;
+  return !peer.branches.some((one) => reached.branches.some((each) => each.isSiblingOf(one)));
+}
 
 /**
  * Returns the error for a handler that gets a saved failure, and does not go on as the earlier attempt did. For

@@ -1,10 +1,10 @@
-// Stops owned children before the handler goes on without them. An `invoke` with `cancelOnTimeout` owns its child,
-// which must never run after the parent has given it up. A join is the operation that waits for children, here that
-// `invoke`.
+// Stops owned children before the handler goes on without them. Unless `cancelOnTimeout` is false, an `invoke` owns its
+// child, which must never run after the parent has given it up. A join is the operation that waits for children, here
+// that `invoke`.
 //
 // The broker stops the child by itself if that fails or times out, and when the job ends. Only the library knows that
-// an `invoke` has lost a race, or that a deploy has removed it from one. races.ts calls this file for the first case,
-// and `Lifecycle` for the second.
+// an `invoke` has lost a race, that an error in `job.all` has withdrawn it, or that a deploy has removed it from a race.
+// races.ts calls this file for the first case, and `Lifecycle` for the others.
 //
 // `Replay` schedules the operations of an attempt, such as steps and waits. The journal has their stored outcomes,
 // which are called entries.
@@ -40,35 +40,41 @@ export class OwnedChildren {
    * Stops the owned children of a race's losers, and waits until they have ended. Returns the names of the joins whose
    * child has not completed; a child may complete before the stop reaches it.
    */
-  async stopLosers(losers: Branch[], scope?: Scope): Promise<string[]> {
+  stopLosers(losers: Branch[], scope?: Scope): Promise<string[]> {
     // `willLose` means that an earlier attempt has decided against the branch, and has stopped its children then.
     const lost = [...this.joins].filter(
       ({ branch, branches }) => !branch?.willLose && branches.some((each) => losers.includes(each)),
     );
+    return this.#stopAll(lost, scope);
+  }
+
+  /**
+   * Stops the owned children that the handler has left behind. It is called before each operation, with its `name`.
+   * `owns` says that this operation starts an owned child. Returns `undefined` if there is nothing to stop, so that the
+   * caller need not await.
+   */
+  stopBefore(name: string, owns: boolean, scope?: Scope): Promise<void> | undefined {
+    const { rules, ended } = this.#replay;
+    // Stopping a child is a wait. That is impossible once the handler has ended, and inside a workflow's step.
+    if (ended ?? (scope?.step && !rules.waitsInSteps)) return undefined;
+    const withdrawn = this.joins.size === 0 ? [] : [...this.joins].filter(hasLeftAll);
+    if (withdrawn.length > 0) return this.#stopAll(withdrawn, scope).then(() => this.stopBefore(name, owns, scope));
+    // A deploy may have removed an `invoke` from a race. For example, if `card` is renamed to `pay`, the child of `card`
+    // stops before that of `pay` starts. An operation that is already stored only replays, and `card` may still follow.
+    if (this.#journal.unreachedInRaces.size === 0 || this.#journal.hasStored(name)) return undefined;
+    // A race that has ended no longer reaches the `invoke`. An open race counts only if it starts another owned child.
+    const races = [...this.endedRaces, ...(owns && scope?.branch ? scope.branch.races : [])];
+    return this.#unreached(races).length > 0 ? this.#stopRemoved(races, scope) : undefined;
+  }
+
+  /** Returns the names of the joins whose child has not completed. */
+  async #stopAll(joins: readonly Operation[], scope?: Scope): Promise<string[]> {
     const stop = async (join: Operation) => {
       const entry = await this.#stop(join.name, scope, join);
       this.finish(join, entry);
       return hasCompleted(entry) ? [] : [join.name];
     };
-    return (await Promise.all(lost.map(stop))).flat();
-  }
-
-  /**
-   * Stops the owned children whose `invoke` a deploy has removed from a race. For example, if the `invoke` `card` is
-   * renamed to `pay`, the child of `card` stops before that of `pay` starts.
-   *
-   * It is called before each operation, with its `name`. `owns` says that this operation starts an owned child. Returns
-   * `undefined` if there is nothing to stop, so that the caller need not await.
-   */
-  stopBefore(name: string, owns: boolean, scope?: Scope): Promise<void> | undefined {
-    const { rules, ended } = this.#replay;
-    // An operation that is already stored only replays, and the `invoke` may still follow it.
-    if (this.#journal.unreachedInRaces.size === 0 || this.#journal.hasStored(name)) return undefined;
-    // Stopping a child is a wait. That is impossible once the handler has ended, and inside a workflow's step.
-    if (ended ?? (scope?.step && !rules.waitsInSteps)) return undefined;
-    // A race that has ended no longer reaches the `invoke`. An open race counts only if it starts another owned child.
-    const races = [...this.endedRaces, ...(owns && scope?.branch ? scope.branch.races : [])];
-    return this.#unreached(races).length > 0 ? this.#stopRemoved(races, scope) : undefined;
+    return (await Promise.all(joins.map(stop))).flat();
   }
 
   /**
@@ -136,6 +142,11 @@ export class OwnedChildren {
       replay.close(stop);
     }
   }
+}
+
+/** Whether an error in another branch of `job.all` has withdrawn a join, whose child no earlier attempt has stopped. */
+function hasLeftAll({ branch, branches }: Operation): boolean {
+  return !branch?.willLose && branches.some(({ race, isWithdrawn }) => race === undefined && isWithdrawn);
 }
 
 /** Whether the entry of a join shows that its child has completed. */

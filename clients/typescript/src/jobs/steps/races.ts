@@ -20,10 +20,12 @@
 // whatever its handler does, as when the job begins to wait.
 import { isPostpone, StepError } from '../../base/errors.js';
 import { members } from '../../protocol/steps.js';
+import { areBranches } from './all.js';
 import type { RaceBranches, Winner } from './api.js';
 import type { Functions } from './functions.js';
 import type { Journal } from './journal.js';
 import { findLate, Turns, type Late } from './late.js';
+import type { Misuses } from './misuse.js';
 import type { OwnedChildren } from './owned.js';
 import { lateRecord } from './race-names.js';
 import type { Replay } from './replay.js';
@@ -35,6 +37,7 @@ interface Surroundings {
   readonly replay: Replay;
   readonly journal: Journal;
   readonly owned: OwnedChildren;
+  readonly misuses: Misuses;
   /** Saves a value as a step of this name. */
   readonly save: (step: string, value: unknown) => Promise<unknown>;
   /** Marks a saved step as reached, without waiting for its place in the order in which a replay delivers entries. */
@@ -52,13 +55,15 @@ interface Decision {
 
 /** Runs the race named `race`, and returns the winner's name and value, or throws its error. */
 export async function runRace(around: Surroundings, race: string, given: RaceBranches): Promise<Winner> {
-  const { functions, replay, journal, owned } = around;
+  const { functions, replay, journal, owned, misuses } = around;
   const names = Object.keys(given ?? {});
-  const isValid = names.length > 0 && !Array.isArray(given) && names.every((name) => typeof given[name] === 'function');
-  if (!isValid) throw new StepError(`the race ${race} needs an object of functions`);
+  if (names.length === 0 || !areBranches(given)) {
+    return misuses.reject(new StepError(`the race ${race} needs an object of functions`));
+  }
   const saved = journal.entries.get(race)?.value;
   if (saved !== undefined && !names.includes(saved as string)) {
-    throw new StepError(`the race ${race} no longer has its saved winner ${JSON.stringify(saved)}`);
+    const text = `the race ${race} no longer has its saved winner ${JSON.stringify(saved)}; restore that branch`;
+    return misuses.fail(new StepError(text));
   }
   // A race is late if a loser holds a message or a child's result that would be lost. A second step, named `record`,
   // then lists those branches. `late` is its value, if an earlier attempt has saved it.
@@ -69,9 +74,9 @@ export async function runRace(around: Surroundings, race: string, given: RaceBra
   // steps `race` and `record` only store this race's result, so in the branches around it they must not count as such.
   for (const outer of scope?.branch?.withOuter ?? []) outer.innerRecords.add(race).add(record);
   if (late) around.reach(record);
+  const branches = Branch.create(names, race, scope?.branch);
   // A branch is known to lose if an earlier attempt has saved another as the winner. Without a saved winner, none is.
-  const isKnownLoser = (name: string) => (saved ?? name) !== name;
-  const branches = names.map((name) => new Branch(race, name, isKnownLoser(name), scope?.branch));
+  for (const branch of branches) branch.isKnownLoser = (saved ?? branch.name) !== branch.name;
   const { winner, ending, goesOn } = await runBranches(around, branches, given, saved, late);
   if (saved === undefined && goesOn) {
     const losers = branches.filter((each) => each !== winner);

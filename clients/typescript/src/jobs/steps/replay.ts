@@ -25,11 +25,11 @@ import {
 } from '../../protocol/steps.js';
 import { RELEASED, UNDECRYPTABLE, type Outcome } from '../outcome.js';
 import type { Branches } from './branches.js';
-import type { RaceGuesser } from './race-guessing.js';
-import { yieldsTo } from './rivals.js';
+import { holdsBack, yieldsTo } from './rivals.js';
 import type { Rules } from './rules.js';
 import { Operation, PHASES, type Phase, type Scope, type Sort, type State } from './states.js';
 import type { StepJob } from './step-job.js';
+import { StoredEvents } from './stored-events.js';
 import { Takes } from './takes.js';
 
 /** How often the broker is polled for the waits that are pending beside a running step. The value is a guess. */
@@ -46,6 +46,8 @@ export class Replay {
    * reject with `error`, and those of a workflow never settle. `outcome`, if present, replaces the handler's own.
    */
   halted?: { readonly error: unknown; readonly outcome?: Outcome };
+  /** Whether a workflow's handler is running, as opposed to the middleware before or after it. */
+  inHandler = false;
   /** How the handler has ended. */
   ended?: 'returned' | 'failed';
   readonly #closed = Promise.withResolvers<void>();
@@ -53,6 +55,7 @@ export class Replay {
   readonly closed = this.#closed.promise;
   /** The signals and messages that waits have taken, and that the handler has not seen yet. */
   readonly takes = new Takes();
+  readonly storedEvents = new StoredEvents();
   /** The open operations, in the order in which the handler has reached them. */
   readonly operations = new Set<Operation>();
   /** Is called for each operation that is dropped, and never settles, because its branch has lost a race. */
@@ -75,7 +78,7 @@ export class Replay {
    * place, so it is given one before all stored outcomes, which is the same in every attempt.
    */
   #requestOrder = Number.MIN_SAFE_INTEGER;
-  /** The number of top-level operations that have ended, apart from requests. The race guesser compares calls by it. */
+  /** The number of operations that have ended, apart from requests. Calls that are made together have the same. */
   #turn = 0;
   /**
    * Counts the pauses and ends of operations. If it differs from `#movesAtPoll`, its value at the last poll, the waits
@@ -94,7 +97,6 @@ export class Replay {
     job: StepJob,
     readonly rules: Rules,
     branches: Branches,
-    readonly guesser?: RaceGuesser,
   ) {
     this.#job = job;
     this.#branches = branches;
@@ -136,7 +138,7 @@ export class Replay {
 
   close(operation: Operation): void {
     if (!operation.hasEnded) operation.move('delivered');
-    if (!operation.parent && operation.sort !== 'request') this.#turn++;
+    if (operation.sort !== 'request') this.#turn++;
     // A delivered request is removed from its step's `inner`, because a step may report progress any number of times.
     const siblings = operation.sort === 'request' && operation.state === 'delivered' && operation.parent?.inner;
     if (siblings) operation.parent.inner = siblings.filter((each) => each !== operation);
@@ -459,8 +461,8 @@ export class Replay {
     const idle = !busy && starting.length === 0 && !staysForRest && paused.length > 0;
     if ((idle || starting.length > 0) && this.#branches.hasUnsaved) return this.#saveFailures();
     if (starting.length > 0) return starting.forEach((each) => this.#resume(each, 'active'));
-    // The guesser leaves out the receives that seem to have lost a `Promise.race`.
-    const waits = this.guesser?.eligible(inState('waiting'), this.operations, this.#turn) ?? inState('waiting');
+    const overdue = inState('waiting').filter(({ wait }) => this.storedEvents.has(wait!));
+    const waits = busy && holdsBack(this.operations, overdue) ? [] : inState('waiting');
     const yielding = inState('queued').filter((each) => yieldsTo(each, waits));
     if (yielding.length > 0) return void this.#poll(waits, yielding);
     const hasMoved = this.#moves !== this.#movesAtPoll;
@@ -511,14 +513,15 @@ export class Replay {
       return byName.get(response.name)?.reject(error);
     }
     for (const each of operations) each.dueAt = now() + POLL_MS;
-    // Only a poll that finishes nothing shows that no rival can win. If one wait finishes, the broker gives no message
-    // to a later receive in the same poll, so another poll is needed.
+    // Only a poll that finishes nothing shows that no rival can win. One that finishes a wait may leave the events of
+    // the others to the next.
     for (const each of yielding) each.hasCheckedRivals = !response.steps?.length;
     for (const { name, remainingMs } of response.pending ?? []) {
       // Poll again at a near deadline, but after at least 10 ms, so that a remaining time of zero causes no tight loop.
       if (byName.has(name) && remainingMs! < POLL_MS) byName.get(name)!.dueAt = now() + Math.max(remainingMs!, 10);
     }
     this.takes.add(response.steps ?? []);
+    this.storedEvents.take(response.steps ?? []);
     for (const entry of response.steps ?? []) {
       if (byName.has(entry.name)) this.#resume(byName.get(entry.name)!, 'active', entry);
     }

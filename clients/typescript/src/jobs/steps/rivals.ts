@@ -11,16 +11,32 @@ export function yieldsTo(operation: Operation, others: readonly Operation[]): bo
   if (operation.isWait || operation.state !== 'queued') return false;
   const hasRival = (branch: Branch) =>
     others.some((other) =>
-      other.branches.some(
-        (rival) => rival !== branch && rival.race === branch.race && precedes(other, rival, operation),
-      ),
+      other.branches.some((rival) => rival.isSiblingOf(branch) && precedes(other, rival, operation)),
     );
   // Races can be nested, so an operation is in several branches, and yields to the rivals of each.
-  return operation.branches.some((branch) => !mustGoOn(branch, operation) && hasRival(branch));
+  return operation.branches.some(
+    (branch) => branch.race !== undefined && !mustGoOn(branch, operation) && hasRival(branch),
+  );
+}
+
+/**
+ * Whether a step handles a signal or a message that came before a rival's event. `overdue` are the waits whose events
+ * were stored before the attempt began. A worker that had been there in time would have run the step first.
+ */
+export function holdsBack(operations: Iterable<Operation>, overdue: readonly Operation[]): boolean {
+  const rivals = overdue.flatMap(({ branches }) => branches);
+  const isAhead = (branch: Branch) =>
+    branch.isHandling && branch.race !== undefined && rivals.some((rival) => rival.isSiblingOf(branch));
+  return (
+    rivals.length > 0 &&
+    [...operations].some(({ sort, isPaused, branches }) => sort === 'step' && !isPaused && branches.some(isAhead))
+  );
 }
 
 /** Whether a branch starts this step or child without regard to its rivals. */
-function mustGoOn({ hasTaken, hasCompletedChild, hasRunStep }: Branch, { sort, owns }: Operation): boolean {
+function mustGoOn(branch: Branch, { name, sort, owns }: Operation): boolean {
+  const { hasTaken, hasCompletedChild, hasRunStep, innerRecords } = branch;
+  if (innerRecords.has(name)) return true; // it only saves the result of an inner race
   // The branch has taken a signal or a message, or its owned child has completed. If a rival won before the next step,
   // that message would go unhandled, or that child's payment unrecorded.
   const mustHandleResult = hasTaken || hasCompletedChild;

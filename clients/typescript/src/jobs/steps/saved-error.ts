@@ -4,11 +4,17 @@ import { looksMinified, nameOf, type ErrorClass } from '../../base/error-names.j
 import type { Warn } from '../../base/logger.js';
 import type { Workflow } from '../job.js';
 import * as library from '../../base/errors.js';
+import { canMatch, matchByName } from './class-matching.js';
 
 /** An error in the form in which the broker stores it. */
 export interface SavedError {
   /** The names of the error's class and of its base classes, the most specific first. */
   readonly classes: string[];
+  /**
+   * Whether `instanceof` matches those names. The handler of an error that was saved without this has gone on as if it
+   * did not, and its replay must do the same.
+   */
+  readonly byName?: boolean;
   readonly message: string;
   /** The error's properties that are strings, numbers, booleans or null. */
   readonly attributes: Record<string, unknown>;
@@ -56,6 +62,8 @@ const CAUSES = ['cause', 'errors'];
  * The dropped properties of each rebuilt object. An enclosing step may save that error again, and must list them too.
  */
 const droppedFrom = new WeakMap<object, string[]>();
+/** The stored form of each copy, which may have more classes than the copy has. */
+const originals = new WeakMap<object, SavedError>();
 /** For each workflow, the names of the error classes that it does not list and that have caused a warning. */
 const unlisted = new WeakMap<object, Set<string>>();
 
@@ -105,7 +113,9 @@ export function toSaved(error: unknown, workflow?: Workflow): SavedError {
     const own = toAttributes(object, ['name', 'code', ...Object.keys(object).slice(0, MAX_ATTRIBUTES)]);
     // Many constructors copy the name of their class, which a minifier changes. Store the class's stable name instead.
     if (classes[0] && own.attributes.name === object.constructor?.name) own.attributes.name = classes[0];
-    return { classes, message, ...own, details, stack: library.report(error) };
+    const byName = canMatch(object.constructor) || object instanceof DOMException;
+    const lineage = originals.get(object) ?? { classes, byName };
+    return { classes: lineage.classes, byName: lineage.byName, message, ...own, details, stack: library.report(error) };
   } catch {
     return { classes, message: 'the step threw an error that cannot be read', attributes };
   }
@@ -113,12 +123,13 @@ export function toSaved(error: unknown, workflow?: Workflow): SavedError {
 
 /**
  * Returns a copy of a saved error. It is an instance of the nearest class that the workflow lists or that is in
- * `KNOWN`. That class's constructor is not called.
+ * `KNOWN`, and `instanceof` matches its other classes by name. No constructor of those classes is called.
  */
 export function rebuild(saved: SavedError, workflow: Workflow | undefined, warn: Warn): unknown {
-  const { classes, message, attributes, details = {}, dropped, stack, thrown } = saved;
+  const { classes, byName, message, attributes, details = {}, dropped, stack, thrown } = saved;
   if (thrown) return thrown.value;
-  const find = (name: string) => workflow?.errors.find(name) ?? KNOWN.find((each) => each.name === name);
+  const known = byName ? [...KNOWN, DOMException] : KNOWN;
+  const find = (name: string) => workflow?.errors.find(name) ?? known.find((each) => each.name === name);
   const [nearest = Error] = namesOf(saved).flatMap((name) => find(name) ?? []);
   // Whether the copy has the error's own class, and not only one of its base classes.
   const isListed = classes[0] === 'Error' || classes.slice(0, 1).some(find);
@@ -134,8 +145,20 @@ export function rebuild(saved: SavedError, workflow: Workflow | undefined, warn:
   for (const [key, each] of Object.entries(details)) {
     define(key, guard({ ...each.attributes }, `${key}.`, warn, each.dropped), /* enumerable */ true);
   }
-  if (workflow && classes[0] && !isListed) warnOfUnlisted(workflow, classes[0], warn);
+  const unknown = byName ? classes.filter((name) => needsMatching(name, workflow)) : [];
+  const isMatched = unknown.length > 0 && matchByName(error, unknown) && unknown[0] === classes[0];
+  if (workflow && classes[0] && !isListed && !isMatched) warnOfUnlisted(workflow, classes[0], warn);
+  originals.set(error, saved);
   return guard(error, /* prefix */ '', warn, dropped);
+}
+
+/**
+ * Whether a stored name may be that of a class which the library cannot find. An application's class may have the name
+ * of one of the library's. In another build, a minified name may be that of another class.
+ */
+function needsMatching(name: string, workflow?: Workflow): boolean {
+  const isBuiltIn = [Error, DOMException, ...BUILT_IN].some((each) => each.name === name);
+  return !isBuiltIn && !workflow?.errors.find(name) && !looksMinified(name);
 }
 
 /**

@@ -71,10 +71,12 @@ const MOVES: Record<State, readonly State[]> = {
   stopped: [],
 };
 
-/** One of the functions of a `job.race`, with the facts that rivals.ts and late.ts need to decide that race. */
+/** One of the functions of `job.race` or `job.all`, with the facts that rivals.ts and late.ts need to decide a race. */
 export class Branch {
-  /** Whether another branch has won the race. The paused operations of this one then never settle. */
+  /** Whether another branch has won the race, or has failed in `job.all`. Its paused operations then never settle. */
   isWithdrawn = false;
+  /** Whether the records of an earlier attempt show that the branch cannot win. */
+  isKnownLoser = false;
   /** Whether an owned child of the branch has completed, and the branch has reached no wait or child since. */
   hasCompletedChild = false;
   /**
@@ -87,11 +89,13 @@ export class Branch {
    * that follow handle that message, so they go before those of other branches.
    */
   hasTaken = false;
+  /** Whether it has reached only new steps since it took a signal or a message. */
+  isHandling = false;
   /**
-   * Whether the branch has taken a signal or a message, and has since begun no step and reached no wait or child. If
-   * another branch ends now, this one is late.
+   * The wait that has taken a signal or a message, if the branch has since begun no step and reached no wait or child.
+   * If another branch ends now, this one is late.
    */
-  hasUnusedTake = false;
+  unusedTake?: string;
   /**
    * The names of the steps that save the races inside this branch. They do not count as a use of a signal or message.
    */
@@ -105,18 +109,30 @@ export class Branch {
   /** Is called when the branch has its turn in a late race, and all of its operations are deferred. */
   onStuck?: () => void;
 
-  constructor(
-    readonly race: string,
+  private constructor(
+    /** Stands for the call of `race` or `all`. Its branches are siblings. */
+    readonly call: symbol,
+    /** The name of the race. It is missing in `job.all`. */
+    readonly race: string | undefined,
     readonly name: string,
-    /** Whether the records of an earlier attempt show that the branch cannot win. */
-    public isKnownLoser: boolean,
-    /** The branch that has called this race, if races are nested. */
+    /** The branch that has made that call, if they are nested. */
     readonly outer?: Branch,
   ) {}
+
+  /** Returns the branches of one call. */
+  static create(names: readonly string[], race: string | undefined, outer?: Branch): Branch[] {
+    const call = Symbol();
+    return names.map((name) => new Branch(call, race, name, outer));
+  }
+
+  isSiblingOf(other: Branch): boolean {
+    return other !== this && other.call === this.call;
+  }
 
   /** Records that the branch has reached an operation. `isNew` says that the broker has no record of it. */
   reach({ name, sort, isWait }: Operation, isNew: boolean): void {
     this.hasCompletedChild &&= sort === 'step';
+    this.isHandling &&= sort === 'step' && isNew;
     // A new step uses the message only in `startStep`, because the branch may still lose while that step is queued.
     if (sort !== 'step' || !isNew) this.#useTake(name);
     this.lastWaits = isWait ? [...this.lastWaits, name] : [];
@@ -124,13 +140,13 @@ export class Branch {
 
   /** Records that the branch is about to call a step's function. */
   startStep(name: string): void {
-    this.hasRunStep = true;
+    this.hasRunStep ||= !this.innerRecords.has(name);
     this.#useTake(name);
   }
 
   /** Marks the taken signal or message as used by the operation `name`, unless that only saves an inner race. */
   #useTake(name: string): void {
-    this.hasUnusedTake &&= this.innerRecords.has(name);
+    if (!this.innerRecords.has(name)) this.unusedTake = undefined;
   }
 
   /** Whether a late race keeps this operation of the branch from going on. */
@@ -148,7 +164,7 @@ export class Branch {
 
   /** The names of the branch's race and of the races around it, the outermost first. */
   get races(): string[] {
-    return this.withOuter.map(({ race }) => race).reverse();
+    return this.withOuter.flatMap(({ race }) => race ?? []).reverse();
   }
 
   /** This branch and the branches around it, the innermost first. */
@@ -235,7 +251,7 @@ export class Operation {
   constructor(
     readonly name: string,
     readonly sort: Sort,
-    /** The number of top-level outcomes that the handler had received when it reached this operation. */
+    /** The number of outcomes that the handler had received when it reached this operation. */
     readonly turn: number,
     /** The step whose function has called this operation. */
     readonly parent?: Operation,

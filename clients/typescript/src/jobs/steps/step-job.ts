@@ -6,7 +6,7 @@ import type { Interruption, Job } from '../job.js';
 import type { JobOutput, OUTPUT } from '../output.js';
 
 /** The members of an `Attempt` that its steps use. attempt.ts documents them. */
-export interface StepJob extends Pick<Job, 'jobId' | 'queue' | 'task' | 'payload' | 'signal'> {
+export interface StepJob extends Pick<Job, 'jobId' | 'queue' | 'task' | 'payload' | 'signal' | 'enqueuedAt'> {
   readonly hasSteps?: true;
   readonly isEncrypted?: boolean;
   readonly resumePriority?: number;

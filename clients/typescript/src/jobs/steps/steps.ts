@@ -19,6 +19,7 @@
 import { toTime, type Time } from '../../base/durations.js';
 import {
   chainOf,
+  CodeError,
   describe,
   isPermanent,
   isPostpone,
@@ -28,7 +29,7 @@ import {
   withAdvice,
   wrappedBy,
 } from '../../base/errors.js';
-import type { Logger, Warn } from '../../base/logger.js';
+import type { Logger } from '../../base/logger.js';
 import type { Checked } from '../../base/options.js';
 import { toStored } from '../../protocol/message.js';
 import type { ChildCounts } from '../../protocol/status.js';
@@ -36,17 +37,20 @@ import {
   MAX_WAIT_MS,
   START_RECORD,
   type Entry,
+  type JoinRules,
   type Pending,
   type StepRequest,
   type StepResponse,
   type Wait,
 } from '../../protocol/steps.js';
-import { toPolicy, type Handler } from '../job.js';
+import { toPolicy, type Handler, type Policy } from '../job.js';
 import { backoff, RELEASED, type Outcome } from '../outcome.js';
+import { areBranches, runAll } from './all.js';
 import type {
   Call,
   Calls,
   Children,
+  ChildrenOptions,
   JoinOptions,
   RaceBranches,
   ReceivedMessage,
@@ -55,20 +59,20 @@ import type {
   Winner,
 } from './api.js';
 import { Branches, isSaved } from './branches.js';
-import { readOutcomes, sendChildren, toError } from './children.js';
+import { InvalidList, readOutcomes, sendChildren, toCountError, toError } from './children.js';
 import { continueWith } from './continuation.js';
 import { Functions } from './functions.js';
 import { Journal } from './journal.js';
 import { Lifecycle } from './lifecycle.js';
-import { checked, leftBranch } from './misuse.js';
+import { checked, leftBranch, Misuses } from './misuse.js';
 import { OwnedChildren } from './owned.js';
-import { RaceGuesser } from './race-guessing.js';
 import { labelsIn, toParent } from './race-names.js';
 import { runRace } from './races.js';
 import { Replay } from './replay.js';
 import { TASK_RULES, WORKFLOW_RULES, type Rules } from './rules.js';
 import type { Operation } from './states.js';
 import type { StepJob } from './step-job.js';
+import { decodeValue } from './value-types.js';
 import { toLength, toSources } from './waits.js';
 
 const DEFAULT_BACKOFF_MS = [1000, 60_000] as const;
@@ -82,6 +86,7 @@ const MAX_REPORTS_IN_TURN = 100;
 export class Steps {
   readonly replay: Replay;
   readonly functions: Functions;
+  readonly misuses: Misuses;
   readonly #job: StepJob;
   readonly #handler: Handler;
   readonly #rules: Rules;
@@ -95,23 +100,23 @@ export class Steps {
    */
   #reported?: Promise<unknown>;
 
-  constructor(job: StepJob, log: Logger, handler: Handler, warnOfGuess?: Warn) {
+  constructor(job: StepJob, log: Logger, handler: Handler) {
     this.#job = job;
     this.#handler = handler;
     this.#rules = handler.workflow ? WORKFLOW_RULES : TASK_RULES;
     this.#log = log;
-    const guesser =
-      warnOfGuess && new RaceGuesser((text) => warnOfGuess(job.task ? `in task ${job.task}, ${text}` : text));
-    this.replay = new Replay(job, this.#rules, this.#branches, guesser);
+    this.replay = new Replay(job, this.#rules, this.#branches);
     this.#journal = new Journal(job, this.replay);
     this.functions = new Functions(job, this.replay, this.#journal, this.#branches);
     this.#owned = new OwnedChildren(this.#journal, this.replay);
+    this.misuses = new Misuses(job, log, this.replay, this.#journal, this.functions);
     this.#lifecycle = new Lifecycle(job, handler, log, {
       replay: this.replay,
       journal: this.#journal,
       functions: this.functions,
       branches: this.#branches,
       owned: this.#owned,
+      misuses: this.misuses,
     });
     if (job.interruption) this.interrupt();
   }
@@ -143,20 +148,21 @@ export class Steps {
    */
   async run(handler: () => unknown): Promise<unknown> {
     const { replay } = this;
-    this.#lifecycle.inHandler = true;
+    replay.inHandler = true;
     const result = this.functions.callHandler(handler);
     result.then(
       () => replay.end('returned'),
       () => this.#endWithFailure(),
     );
     await replay.closed;
-    this.#lifecycle.inHandler = false;
+    replay.inHandler = false;
     const { halted, ended } = replay;
     // A suspended handler should never end. If it does, it was awaiting something else, such as a timer.
     if (!ended) void Promise.allSettled([result]).then(() => this.#lifecycle.warnIfSuspended());
     // A halt with this outcome is a suspension, a release or a continuation. `finish` returns that outcome.
     if (halted?.outcome?.status === 'postponed') return undefined;
-    if (halted && ended !== 'returned') throw halted.error;
+    // A misuse fails the job even if the handler has not awaited that call.
+    if (halted && (ended !== 'returned' || this.misuses.hasFailed)) throw halted.error;
     // The handler has got a saved failure, but has not reached the operation to which an earlier attempt went on.
     const [left] = this.#branches.unfollowed;
     if (left && ended === 'returned') throw leftBranch(left);
@@ -199,7 +205,13 @@ export class Steps {
   /** Returns a step's saved value, or else calls `run`, with the step's own retries, and saves its result. */
   async step(name: string, run: () => unknown, options?: Checked<StepOptions>): Promise<unknown> {
     const entry = await this.#lifecycle.perform(name, 'step', async (step, pending) => {
-      const { retries = 0, backoffMs = DEFAULT_BACKOFF_MS } = options ? checked(() => toPolicy(options)) : {};
+      let policy: Partial<Policy> = {};
+      try {
+        if (options) policy = checked(() => toPolicy(options));
+      } catch (error) {
+        await this.misuses.reject(error, step);
+      }
+      const { retries = 0, backoffMs = DEFAULT_BACKOFF_MS } = policy;
       const timeoutMs = options?.timeoutMs === Infinity ? undefined : options?.timeoutMs;
       // `pending` is set if an earlier attempt of the job has left the step between two of its own retries.
       for (let attempts = pending?.attempts ?? 0, restMs = pending?.remainingMs; ;) {
@@ -232,7 +244,7 @@ export class Steps {
         return step.containsStop ? this.replay.block(step) : this.#journal.save(step, value);
       }
     });
-    return entry.value;
+    return decodeValue(entry);
   }
 
   /**
@@ -271,32 +283,34 @@ export class Steps {
     throw this.#endAt(name, new StepTimeoutError(`the signal ${signals.join(' or ')} has not arrived in time`));
   }
 
-  receive(name: string, topics: readonly string[], timeoutMs = MAX_WAIT_MS): Promise<ReceivedMessage> {
+  async receive(name: string, topics: readonly string[], timeoutMs = MAX_WAIT_MS): Promise<ReceivedMessage> {
     this.#journal.hasMail = true;
-    const entry = this.#wait(name, 'receive', (isNew) => ({
+    const { kind, topic, value } = await this.#wait(name, 'receive', (isNew) => ({
       topics: toSources('topic', topics),
       ...(isNew && { timeoutMs: toLength(timeoutMs) }),
     }));
-    const message = entry.then(({ kind, topic, value }) => {
-      if (kind !== 'timeout') return { topic: topic!, value };
-      throw this.#endAt(
-        name,
-        new StepTimeoutError(`no message of the topic ${topics.join(' or ')} has arrived in time`),
-      );
-    });
-    // The guesser wraps the promise, to see whether it loses a `Promise.race` (race-guessing.ts).
-    return this.replay.guesser?.watch(message, topics, this.#lifecycle.reached.get(name)) ?? message;
+    if (kind !== 'timeout') return { topic: topic!, value };
+    throw this.#endAt(name, new StepTimeoutError(`no message of the topic ${topics.join(' or ')} has arrived in time`));
   }
 
   race(name: string, branches: RaceBranches): Promise<Winner> {
-    const { functions, replay } = this;
+    const { functions, replay, misuses } = this;
     const save = (step: string, value: unknown) => this.step(step, () => value);
     const reach = (step: string) => {
       const operation = this.#lifecycle.reach(step, 'step');
       this.#journal.ahead.delete(step);
       if (operation) replay.close(operation);
     };
-    return runRace({ functions, replay, journal: this.#journal, owned: this.#owned, save, reach }, name, branches);
+    return runRace(
+      { functions, replay, journal: this.#journal, owned: this.#owned, misuses, save, reach },
+      name,
+      branches,
+    );
+  }
+
+  all(name: string, branches: RaceBranches): Promise<object> {
+    if (areBranches(branches)) return runAll(this.functions, this.replay, branches);
+    return this.misuses.reject(new StepError(`job.all needs an object of functions for ${name}`));
   }
 
   continueWith(args: object): Promise<never> {
@@ -320,67 +334,88 @@ export class Steps {
     });
   }
 
-  /**
-   * Runs one child, and returns its result or throws its error. With `cancelOnTimeout`, it owns the child (owned.ts).
-   */
+  /** Runs one child, and returns its result or throws its error. By default, it owns the child (owned.ts). */
   async invoke(name: string, call: Call, options?: Checked<JoinOptions>): Promise<unknown> {
-    const owns = options?.cancelOnTimeout;
+    const owned = options?.cancelOnTimeout ?? true;
+    const rules = { timeoutMs: options?.timeoutMs, cancelOnTimeout: owned, owned };
     // `invoked` makes the child store its error. Any value that is not a call is passed on, and rejected there.
-    const children = await this.children(name, [call?.invoked?.() ?? call], options, owns);
+    const [children, entry] = await this.#fanOut(name, [call?.invoked?.() ?? call], rules);
     for await (const outcome of children.total === 1 ? children.outcomes() : []) {
-      // A stored null becomes `undefined`, as it does in the result of a job's handle.
-      if (outcome.state === 'completed') return outcome.result ?? undefined;
-      const error = toError(name, outcome, (saved) => this.#lifecycle.rebuild(saved));
-      this.#branches.childErrors.set(error, name);
-      if (owns) this.#branches.giveUp(name);
-      throw this.#endAt(name, error);
+      try {
+        // A stored null becomes `undefined`, as it does in the result of a job's handle.
+        if (outcome.state === 'completed') return outcome.result ?? undefined;
+      } catch (lost) {
+        return this.misuses.reject(lost); // the child has done its work, so no fallback may follow
+      }
+      if (entry.owned) this.#branches.giveUp(name);
+      throw this.#endAtChild(
+        name,
+        toError(name, outcome, (saved) => this.#lifecycle.rebuild(saved)),
+      );
     }
-    throw new StepError(`${name} invokes one child now, but is saved as a list of children`);
+    const text = `${name} invokes one child now, but is saved as a list of children; give it a new name`;
+    return this.misuses.fail(new StepError(text));
+  }
+
+  /** It throws for failed children only if its join was stored with that rule. One that has returned returns again. */
+  async children(name: string, calls: Calls, options?: Checked<ChildrenOptions>): Promise<Children> {
+    const { timeoutMs, cancelOnTimeout, allowFailures } = options ?? {};
+    const rules = { timeoutMs, cancelOnTimeout, requiresAll: !allowFailures };
+    const [children, { requiresAll }] = await this.#fanOut(name, calls, rules);
+    if (children.failed > 0 && requiresAll && !allowFailures)
+      throw this.#endAtChild(name, toCountError(name, children));
+    return children;
   }
 
   /**
-   * Stores the children unless an earlier attempt has, and waits until all have finished. `owns` comes from `invoke`.
+   * Stores the children unless an earlier attempt has, and waits until all have finished. That wait is called a join.
+   * Returns their counts, and the join's entry.
    */
-  async children(name: string, calls: Calls, options?: Checked<JoinOptions>, owns = false): Promise<Children> {
+  async #fanOut(name: string, calls: Calls, rules: Checked<JoinOptions> & JoinRules): Promise<[Children, Entry]> {
     const produce = async (operation: Operation, pending?: Pending) => {
-      // With a `pending` record, an earlier attempt has stored the whole list. The wait for children is called a join.
-      if (!pending) await this.#create(operation, calls, options, owns);
+      // With a `pending` record, an earlier attempt has stored the whole list.
+      if (!pending) await this.#create(operation, calls, rules);
       return this.#await(operation, { join: true, timeoutMs: MAX_WAIT_MS });
     };
-    const { kind, value } = await this.#lifecycle.perform(name, 'list of children', produce, owns);
-    if (kind === 'signal') throw new StepError(`step ${name} has received a signal instead of its children`);
-    if (kind === 'timeout') {
+    const { owned } = this.#journal.entries.get(name) ?? this.#journal.pending.get(name) ?? rules;
+    const entry = await this.#lifecycle.perform(name, 'list of children', produce, owned);
+    if (entry.kind === 'signal') throw new StepError(`step ${name} has received a signal instead of its children`);
+    if (entry.kind === 'timeout') {
       throw this.#endAt(name, new StepTimeoutError(`the children of step ${name} have not finished in time`));
     }
-    const counts = value as ChildCounts;
+    const counts = entry.value as ChildCounts;
     const read = (...request: StepRequest) =>
       this.#lifecycle.request((operation) => this.#lifecycle.send(operation, ...request));
-    return { ...counts, failed: counts.total - counts.completed, outcomes: () => readOutcomes(read, name) };
+    return [{ ...counts, failed: counts.total - counts.completed, outcomes: () => readOutcomes(read, name) }, entry];
   }
 
   /** Stores the children in the broker. */
-  async #create(
-    operation: Operation,
-    calls: Calls,
-    options: Checked<JoinOptions> | undefined,
-    owns: boolean,
-  ): Promise<void> {
+  async #create(operation: Operation, calls: Calls, rules: Checked<JoinOptions> & JoinRules): Promise<void> {
     const { name, branch } = operation;
     // An owned child is stored with the names of its races, so that it can be stopped if a deploy removes its `invoke`.
-    const parent = owns && branch ? toParent(branch.races) : operation.parent?.name;
-    const timeoutMs = options?.timeoutMs === undefined ? undefined : checked(() => toLength(options.timeoutMs!));
-    const cancelOnTimeout = options?.cancelOnTimeout || undefined;
-    operation.owns = owns;
+    const parent = rules.owned && branch?.races.length ? toParent(branch.races) : operation.parent?.name;
+    const head = { ...rules, name, parent };
+    try {
+      if (rules.timeoutMs !== undefined) head.timeoutMs = checked(() => toLength(rules.timeoutMs!));
+    } catch (error) {
+      await this.misuses.reject(error, operation);
+    }
+    operation.owns = rules.owned ?? false;
     await this.#lifecycle.admitWait(operation);
-    if (owns) this.#owned.joins.add(operation);
+    if (rules.owned) this.#owned.joins.add(operation);
     const list = [...(typeof calls === 'function' ? await this.functions.call(operation, calls) : calls)];
     if (this.functions.hasQuit(operation)) await this.#quit(operation);
     // With `asList`, no child starts until the list is complete. If the broker already has a part of this list, an
     // earlier attempt has begun it without an id, which starts each chunk at once, and it must go on that way.
     const asList = !this.#journal.lists.includes(name);
-    const head = { name, parent, timeoutMs, cancelOnTimeout, owned: owns || undefined };
     const send = (...request: StepRequest) => this.#lifecycle.send(operation, ...request);
-    if (list.length > 0 || asList) await sendChildren(send, head, list, asList, this.#job);
+    try {
+      if (list.length > 0 || asList) await sendChildren(send, head, list, asList, this.#job);
+    } catch (error) {
+      if (error instanceof CodeError) await this.misuses.awaitCorrection(error.message, operation);
+      if (error instanceof InvalidList) await this.misuses.reject(new StepError(error.message), operation);
+      throw error;
+    }
   }
 
   /**
@@ -416,6 +451,12 @@ export class Steps {
     return error;
   }
 
+  /** Like `#endAt`, for an error of children, which a retry would get again. */
+  #endAtChild(name: string, error: unknown): unknown {
+    this.#branches.childErrors.set(error, name);
+    return this.#endAt(name, error);
+  }
+
   /**
    * Performs a wait, and returns its entry. `describeWait` should include the timeout only if `isNew`: the first
    * attempt fixes the deadline, and a later one may compute a duration that is no longer valid.
@@ -429,7 +470,7 @@ export class Steps {
         // A task may catch this error and wait again with valid arguments, so its name is freed and no failure is
         // saved.
         if (this.#rules.catchesHalts) this.#lifecycle.reached.delete(name);
-        throw new StepError(describe(error));
+        return this.misuses.reject(new StepError(describe(error)), operation);
       }
       if (!pending) await this.#lifecycle.admitWait(operation);
       return this.#await(operation, wait);
@@ -439,7 +480,11 @@ export class Steps {
   /** Pauses an operation until the broker has finished its wait, and returns the entry. */
   async #await(operation: Operation, wait: Partial<Wait>): Promise<Entry> {
     operation.wait = { name: operation.name, parent: operation.parent?.name, ...wait };
-    return (await this.replay.pause(operation, 'waiting'))!;
+    try {
+      return (await this.replay.pause(operation, 'waiting'))!;
+    } catch (error) {
+      return this.misuses.reject(error, operation); // in a workflow, only a wait that the broker rejects gets here
+    }
   }
 
   /** Records that the handler has thrown. It has not gone on from its unsaved failures, so those are dropped. */
@@ -474,7 +519,12 @@ export class Steps {
     const child = this.#branches.childOf(error);
     // The job may also have failed at one of these, which then becomes its `failedStep`: a step whose value cannot be
     // stored, a fallback for a failed child, that child's `invoke`, or a wait that has timed out.
-    const endedAt = this.#journal.unstorable ?? this.#branches.fallbackOf(child) ?? child ?? this.#lifecycle.endedAt;
+    const endedAt =
+      this.#journal.unstorable ??
+      this.misuses.failedAt ??
+      this.#branches.fallbackOf(child) ??
+      child ??
+      this.#lifecycle.endedAt;
     if (endedAt !== undefined) await this.#journal.reportFailure(endedAt, /* forget */ false);
     const retryReplaysFailure = kept && !keepsFailures && !child && ending.status === 'failed';
     if (retryReplaysFailure) {

@@ -60,13 +60,13 @@ function callLogged(app: Internals, job: Attempt, handler: Handler, done: Done):
 
 /** Calls a handler through the middleware. A callback reports the end one microtask sooner than a promise would. */
 function callHandler(
-  { registry: { aroundRun }, producer, log, warnOfGuess }: Internals,
+  { registry: { aroundRun }, producer, log }: Internals,
   job: Attempt,
   handler: Handler,
   done: Done,
 ): void {
   const { workflow } = handler;
-  job.prepare(log, handler, warnOfGuess);
+  job.prepare(log, handler);
   const end: Done = (ending, error) => {
     // A job with steps ends only when those have ended. They may replace the outcome, as with a suspension.
     if (job.steps) void job.steps.finish(ending, error).then((outcome) => done(outcome, error));

@@ -7,7 +7,7 @@ import { describe } from '../../base/errors.js';
 import { Attempt, type PoppedMessage } from '../../jobs/attempt.js';
 import type { Subscription } from '../../jobs/job.js';
 import { failedTaskOf, type Notice } from '../../jobs/notices.js';
-import { COMPLETED, type Outcome } from '../../jobs/outcome.js';
+import { COMPLETED, delayForOtherCode, type Outcome } from '../../jobs/outcome.js';
 import type { Envelope } from '../../jobs/task-queue.js';
 import { originOf } from '../../protocol/identity.js';
 import type { QueueSettings } from '../../protocol/queues.js';
@@ -16,8 +16,6 @@ import { UNKNOWN_TASK, type Admission } from '../common/delivery.js';
 import { expiryOf } from '../common/expiry.js';
 import { retryLimitOf } from '../common/queue.js';
 
-/** The bounds of the delay for which the job of an unknown task is postponed. */
-const UNKNOWN_DELAY_MS = { min: 5000, max: 300_000 };
 /** How long the notice of an unknown task waits for a worker that has the task. */
 const UNKNOWN_NOTICE_MS = 24 * 3600 * 1000;
 
@@ -117,13 +115,11 @@ function ageOf({ createdAt }: PoppedMessage): number {
 }
 
 /**
- * Returns the outcome of a job whose task this worker does not know. The job is postponed for a newer worker. The delay
- * is the job's age, so it doubles each time without a counter: a job that is 10 s old returns at 20 s, and then at 40
- * s. A notice is dropped after a day, by completing it.
+ * Returns the outcome of a job whose task this worker does not know. The job is postponed for a newer worker.
+ * A notice is dropped after a day, by completing it.
  */
 function unknownTask({ noticesOf }: Subscription, message: PoppedMessage): Outcome {
   const ageMs = ageOf(message);
   if (noticesOf !== undefined && ageMs > UNKNOWN_NOTICE_MS) return COMPLETED;
-  const delayMs = Math.min(Math.max(ageMs, UNKNOWN_DELAY_MS.min), UNKNOWN_DELAY_MS.max);
-  return { status: 'postponed', delayMs, errorType: UNKNOWN_TASK };
+  return { status: 'postponed', delayMs: delayForOtherCode(ageMs), errorType: UNKNOWN_TASK };
 }

@@ -6,21 +6,46 @@ called the *join*. `Children` and `ChildOutcome` are the public results.
 import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from ...base.arguments import to_json
 from ...base.background import blocking
+from ...base.durations import Duration
 from ...base.greenlets import running_loop
-from ...errors import ChildFailedError, StepError
-from ...protocol.message import Call
+from ...errors import ChildFailedError, CodeError, StepError, describe
+from ...protocol.message import Call, Message
 from ...protocol.results import read_result
 from .failures import rebuild
 from .journal import Journal
+from .waits import to_timeout
 
 COUNTS = ("total", "completed", "dead", "cancelled", "removed")
 """The keys in the value of a finished join."""
 _MAX_CHILDREN = 1000  # the broker's limit for one request
 _MAX_BYTES = 2**20  # the size at which a request takes no further child; a guess
+
+
+class JoinOptions(NamedTuple):
+    """The options of the wait for a step's children. The broker stores them with the children."""
+
+    timeout: Duration | None
+    cancels: bool
+    """Whether the timeout cancels the unfinished children."""
+    owns: bool = False
+    """Whether the job owns the one child, which then never runs after the job has gone on."""
+    requires_all: bool = False
+    """Whether the handler gets an error unless every child has completed."""
+
+    def to_fields(self) -> dict[str, Any]:
+        """Returns them for the request that creates the children. Raises ValueError."""
+        flags = {"cancelOnTimeout": self.cancels, "owned": self.owns,
+                 "requiresAll": self.requires_all}
+        length = {} if self.timeout is None else to_timeout(self.timeout)
+        return length | {name: True for name, is_set in flags.items() if is_set}
+
+
+class InvalidList(StepError):
+    """The library or the broker has rejected a list of children."""
 
 
 @dataclass(frozen=True)
@@ -95,6 +120,14 @@ def to_error(name: str, child: ChildOutcome) -> BaseException | None:
     return ChildFailedError(f"{text}: {child.error}" if child.error else text, child.state)
 
 
+def to_count_error(name: str, done: Children) -> ChildFailedError:
+    """Returns the error that `children` raises if some have not completed."""
+    state = "dead" if done.dead else "cancelled" if done.cancelled else "removed"
+    return ChildFailedError(
+        f"{done.failed} of the {done.total} children of step {name} have not completed; retry the "
+        "job with `children`, or pass allow_failures=True to go on without them", state)
+
+
 async def create(
     journal: Journal, join: dict[str, Any], given: Iterable[Call[Any]], source: str | None,
     priority: int,
@@ -102,6 +135,7 @@ async def create(
     """Stores the children in as many requests as they need, and returns their number.
 
     If an earlier attempt has stored a complete list for this step, the broker keeps that one.
+    Raises InvalidList, or CodeError if a task rejects the arguments of its call.
 
     join: The step's name and the options of its wait, which every request repeats.
     source: The parent's queue, if that is encrypted, and otherwise None.
@@ -109,7 +143,7 @@ async def create(
     """
     name, calls = join["name"], list(given)
     if not all(isinstance(each, Call) for each in calls):
-        raise StepError("a child must be the result of a task's method call")
+        raise InvalidList("a child must be the result of a task's method call")
     # The requests have two forms. With a list id, no child starts until the last request has
     # arrived. Without one, each request starts its children at once, and the response says how far
     # an earlier attempt got. Only a list that is stored in the second form gets it, and must keep
@@ -126,21 +160,32 @@ async def create(
         request = journal.send("create", f'{head},"items":[{",".join(items)}]}}')
         try:
             response = await journal.response(request)
-        except StepError:
-            if not request.result().get("tooLarge") or not (half := len(items) // 2):
+        except StepError as error:
+            if str(error).endswith(" is in use"):  # a job id; that depends on other jobs
                 raise
+            if not request.result().get("tooLarge") or not (half := len(items) // 2):
+                raise InvalidList(f"cannot create the children of {name}: {error}") from None
             return max(await send(first, items[:half]), await send(first + half, items[half:]))
         # No more is sent if an earlier attempt's list is complete, or if the parent is cancelled.
         is_over = response.get("status") in ("exists", "cancelled")
         return len(calls) if is_over else int(response["created"])
 
+    async def encode(call: Call[Any]) -> Message:
+        try:
+            return await call.encode(bool(running_loop()), source, call.is_invoked, priority)
+        except Exception:
+            try:  # the error may be that of middleware or of the broker instead
+                call.check()
+            except Exception as error:
+                raise CodeError(f"a child of step {name} is invalid: {describe(error)}") from None
+            raise
+
     # An empty list needs one request too, so that the broker stores its join.
     created = await send(0, []) if list_id and not calls else 0
-    allows_async_hooks = bool(running_loop())  # `encode` runs the hooks around enqueueing
     while created < len(calls):
         items, size = [], 0
         for call in calls[created:created + _MAX_CHILDREN]:
-            message = await call.encode(allows_async_hooks, source, call.is_invoked, priority)
+            message = await encode(call)
             items.append(message.json)
             if (size := size + message.size) > _MAX_BYTES:
                 break

@@ -61,6 +61,7 @@ def to_failure(error: BaseException) -> dict[str, Any]:
     details = {} if "response" in attributes else _to_details(values.get("response"))
     return {
         "classes": [each.__name__ for each in classes],
+        "byName": True,  # lets `instanceof` match those names, for a parent in TypeScript
         "modules": [each.__module__ for each in classes],
         "message": _scalar(describe(error, default="")),
         "args": [_scalar(each) for each in error.args],

@@ -20,6 +20,7 @@ import asyncio
 import json
 import math
 import threading
+from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any, NoReturn
@@ -62,8 +63,6 @@ class Journal:
         """The names that a workflow has yet to replay. While any is left, the handler repeats
         earlier work, so its progress and its log lines between steps are not sent.
         """
-        self.signals: set[str] = set()
-        """The names of the signals that the job had received when the attempt began."""
         self.takes = Takes()
         """Tracks the signals and messages that waits have taken, but the handler has not seen."""
         self.has_mail = False
@@ -90,6 +89,12 @@ class Journal:
         self._job = job
         self._attempt = attempt
         self._handler = attempt.handler
+        # These three are the events that were stored when the attempt began.
+        self._signals: set[str] = set()
+        self._unread = Counter[str]()
+        """The number of messages of each topic, without those that a poll has taken since."""
+        self._over: set[str] = set()
+        """The waits whose deadline had passed, or whose children had all ended."""
         self._cut_off: set[str] = set()
         """The names of the steps that `record_cut_off` has reported."""
         self._cutting_off = threading.RLock()
@@ -120,8 +125,12 @@ class Journal:
         self.unreached = {each["name"]: each for each in listing["steps"]}
         self.pending = {each["name"]: each for each in listing["pending"]}
         self.takes.load(listing["steps"], self.pending.values())
-        self.signals = {*(each["name"] for each in listing["signals"]),
-                        *(each.get("signal") for each in listing["steps"])}
+        self._signals = {*(each["name"] for each in listing["signals"]),
+                         *(each.get("signal") for each in listing["steps"])}
+        self._unread.update(each["topic"] for each in listing["messages"])
+        self._over = {each["name"] for each in listing["children"]
+                      if each["finished"] == each["created"]}
+        self._over |= {name for name, each in self.pending.items() if each.get("remainingMs") == 0}
         self.names = {*self.unreached, *self.pending}
         self.older_lists = {each["name"] for each in listing["children"]} - self.names
         self._highest = max((each.get("seq") or 0 for each in listing["steps"]), default=0)
@@ -155,8 +164,17 @@ class Journal:
         # In order: an earlier attempt began the wait; its timeout is 0; its time may be past; a
         # message may be stored; the child to stop may have ended; one of its signals has arrived.
         return (wait["name"] in self.pending or wait.get("timeoutMs") == 0 or "until" in wait
-                or "topics" in wait or "stop" in wait
-                or not self.signals.isdisjoint(wait.get("signals", ())))
+                or "topics" in wait or "stop" in wait or self.has_event(wait))
+
+    def has_event(self, wait: Any) -> bool:
+        """Whether the listing has shown an event that can finish a wait."""
+        return (wait["name"] in self._over
+                or not self._signals.isdisjoint(wait.get("signals", ()))
+                or any(self._unread[topic] > 0 for topic in wait.get("topics", ())))
+
+    def stored(self, name: str) -> Any:
+        """Returns the record of an operation that the handler has yet to reach, or None."""
+        return self.unreached.get(name) or self.pending.get(name)
 
     def position(self, entry: Any) -> tuple[float, float]:
         """Returns the key that sorts entries in the order in which the handler must see them.
@@ -202,20 +220,22 @@ class Journal:
                 self.send("write", write).add_done_callback(self._answered)
 
     def send_save(
-        self, value: str, name: str, kind: str, parent: str | None = None, **numbers: int
+        self, value: str, name: str, kind: str, parent: str | None = None, **members: object
     ) -> Future[Any]:
         """Starts to save a record whose `value` is JSON. Follow it with `saved` or `response`."""
         # The JSON is built from strings, because the encoder would cost a tenth of a step.
         fields = f',"kind":"{kind}"' + (f',"parent":{to_json(parent)}' if parent else "")
-        for key, number in numbers.items():
-            fields += f',"{key}":{number}'
+        for key, member in members.items():  # each is a number or JSON
+            fields += f',"{key}":{member}'
         # A workflow's save renews the job's retries. The record of a step's failed try must not, or
         # the retries would never end.
         if self._handler.rules.resumes and kind != "attempt":
             fields += ',"renew":true'
         return self.send("write", f'{{"op":"save","value":{value},"name":{to_json(name)}{fields}}}')
 
-    async def saved(self, request: Future[Any], kind: str, value: str) -> Any:
+    async def saved(
+        self, request: Future[Any], kind: str, value: str, types: object = None
+    ) -> Any:
         """Waits for a save, and returns the entry with the value that every attempt will get.
 
         If the step was saved before, the first write wins, and the response has that value.
@@ -226,7 +246,7 @@ class Journal:
             self._job._count(self._handler, failures=0, deliveries=1)
         # The response has a `value` only if an earlier write has won. Otherwise, ours is stored.
         return response if "value" in response else {
-            "kind": kind, "seq": response.get("seq"), "value": json.loads(value)}
+            "kind": kind, "seq": response.get("seq"), "value": json.loads(value), "types": types}
 
     async def save_failures(self, following: dict[str, str]) -> None:
         """Saves the entries in `unsaved`, because the handler has gone on to another operation.
@@ -280,6 +300,7 @@ class Journal:
         if response["status"] == "cancelled":
             return {}, {}
         self.takes.add(response["steps"])
+        self._unread.subtract(each["topic"] for each in response["steps"] if each.get("topic"))
         self._highest = max([self._highest, *(each["seq"] or 0 for each in response["steps"])])
         return ({each["name"]: each for each in response["steps"]},
                 {each["name"]: each["remainingMs"] for each in response["pending"]})

@@ -1,8 +1,8 @@
-"""Runs the branches of a plain handler's race in threads, of which only one runs at a time.
+"""Runs the branches of a plain handler in threads, of which only one runs at a time.
 
-A plain function cannot be suspended, so each branch of `Job.race` needs a thread. Threads that ran
-freely would make a replay unpredictable. `races` therefore starts them through a `Lockstep`, and
-`Replay.pause` switches to another thread whenever a branch has to wait.
+A plain function cannot be suspended, so each branch of `Job.race` or `Job.all` needs a thread.
+Threads that ran freely would make a replay unpredictable. `fork` therefore starts them through a
+`Lockstep`, and `Replay.pause` switches to another thread whenever a branch has to wait.
 """
 import threading
 from collections.abc import Awaitable, Callable

@@ -1,12 +1,13 @@
 """Stops the children that a job owns before its handler goes on without them.
 
-A job *owns* a child that it has started with `invoke(cancel_on_timeout=True)`. Such a child must
-never run after its parent has gone on, for example to a fallback. The operation that waits for the
-child is its *join*.
+A job *owns* a child that it has started with `invoke`, unless `cancel_on_timeout` was false. Such a
+child must never run after its parent has gone on, for example to a fallback. The operation that
+waits for the child is its *join*.
 
 The broker stops the child by itself if the child fails or times out, and when the job ends. Only
 the library knows that an `invoke` has lost a race, that a deploy has removed it from one, or that
-the handler has cancelled it. `Steps` and `Races` call this file for those cases.
+the handler or an error in `Job.all` has cancelled it. `Steps` and `Races` call this file for those
+cases.
 
 A join's `entry` is its outcome, once it has one. Its `will_lose` is true if an earlier attempt has
 saved that its branch loses a race. That attempt has stopped the join's child already.
@@ -114,9 +115,10 @@ class OwnedChildren:
             return
         if any(each.resume and each.resume.cancelled() for each in self.joins.values()):
             await asyncio.sleep(0)  # lets the cancellation arrive
-        # A join that is no longer open, and has no outcome from the broker, was cancelled.
+        # A join that is withdrawn or closed, and has no outcome from the broker, was cancelled.
         for join in await self._stop_all([each for each in self.joins.values() if not (
-                each in replay.operations or each.will_lose or _has_failed(each))]):
+                each in replay.operations and not each.has_lost or each.will_lose
+                or _has_failed(each))]):
             if not join.has_lost:
                 log.warning("%s has cancelled its invoke %s, but the child has completed; with "
                             "job.race, that branch would have won", self._job, join.name)

@@ -19,37 +19,24 @@ each of the two:
 
 `late` gives the turns.
 """
-import asyncio
-import inspect
-from collections.abc import Awaitable, Callable, Mapping
-from functools import partial
-from typing import Any, NamedTuple
+from collections.abc import Awaitable, Callable
 
-from ...base.background import complete
-from ...base.greenlets import running_loop
-from ...errors import Postpone, StepError, decisive
+from ...errors import StepError
+from .fork import Fork, Functions, Winner, are_branches
 from .journal import Journal
 from .late import Late, Turns
-from .line import Line
-from .lockstep import Lockstep
+from .misuse import Misuses
 from .owned import OwnedChildren
 from .race_names import late_record
 from .replay import Replay
-from .states import BRANCH, Attempt, Branch
-
-
-class Winner(NamedTuple):
-    """The result of `Job.race`."""
-
-    name: str
-    value: Any
+from .states import Attempt, Branch
 
 
 class Races:
     """Runs a race and stores how it has ended. It also stops the children that the losers own."""
 
     def __init__(self, attempt: Attempt, journal: Journal, replay: Replay, owned: OwnedChildren,
-                 save: Callable[[str, object], Awaitable[object]],
+                 misuses: Misuses, save: Callable[[str, object], Awaitable[object]],
                  reach: Callable[[str], None]) -> None:
         """`Steps` provides the two functions.
 
@@ -60,22 +47,24 @@ class Races:
         self._journal = journal
         self._replay = replay
         self._owned = owned
+        self._misuses = misuses
         self._save = save
         self._reach = reach
 
-    async def run(self, name: str, functions: Mapping[str, Callable[[], object]]) -> Winner:
+    async def run(self, name: str, functions: Functions) -> Winner:
         """Returns the winner, or raises its error.
 
         If the race turns out to have late branches, this saves them and ends the attempt instead.
         """
-        if not (isinstance(functions, Mapping) and functions and all(
-                isinstance(key, str) and callable(each) for key, each in functions.items())):
-            raise StepError(f"the race {name} needs a dictionary of names and functions")
+        if not (are_branches(functions) and functions):
+            self._misuses.reject(
+                StepError(f"the race {name} needs a dictionary of names and functions"))
         journal = self._journal
         # `unreached` has what earlier attempts have saved, and this one has yet to replay.
         saved = journal.unreached.get(name, {}).get("value")  # the winner's name
         if saved not in (None, *functions):
-            raise StepError(f"the race {name} no longer has its saved winner {saved}")
+            self._misuses.fail(StepError(
+                f"the race {name} no longer has its saved winner {saved}; restore that branch"))
         record = late_record(name, journal.times_forgotten(name))
         outer = self._replay.branch_in(self._replay.enclosing())
         # A branch that has taken a message can be late until it begins a step, which is assumed to
@@ -108,43 +97,19 @@ class Races:
         return race.result()
 
 
-class Race:
-    """One execution of a race's branches, as asyncio tasks or as threads."""
+class Race(Fork):
+    """One execution of a race's branches. The first to end decides it, unless it is late."""
 
-    def __init__(self, replay: Replay, attempt: Attempt, name: str,
-                 functions: Mapping[str, Callable[[], object]], saved: str | None,
-                 late: Late | None) -> None:
+    def __init__(self, replay: Replay, attempt: Attempt, name: str, functions: Functions,
+                 saved: str | None, late: Late | None) -> None:
         """`saved` is the saved winner and `late` the saved record of late branches, if any."""
-        step = replay.enclosing()
-        # A branch is known to lose if an earlier attempt has saved another as the winner.
-        self.branches = {
-            each: Branch(attempt, name, step, outer=replay.branch_in(step),
-                         is_known_loser=saved not in (None, each))
-            for each in functions}
-        self._replay = replay
-        self._functions = functions
+        super().__init__(replay, attempt, functions, race=name)
+        for each, branch in self.branches.items():
+            branch.is_known_loser = saved not in (None, each)
         self._endings: dict[Branch, Winner | BaseException] = {}
         """In a late race, the result or error of each branch that has ended."""
-        self._outcome: Winner | BaseException | None = None
-        """The winner's result or error, once the race is decided."""
-        self._decided = asyncio.Event()
         self._turns = (Turns(late, self.branches, saved, self._let_win)
                        if late and Turns.apply(late, functions, saved) else None)
-
-    async def run(self) -> None:
-        """Returns when a branch has won, and the others are withdrawn."""
-        await (self._run_tasks() if running_loop() else self._run_threads())
-
-    @property
-    def goes_on(self) -> bool:
-        """Whether the handler can continue after the race in this attempt.
-
-        It can after a result or an ordinary error, but not after a `Postpone`, a cancellation or
-        the end of the attempt.
-        """
-        outcome = self._outcome
-        return isinstance(outcome, Winner) or (
-            isinstance(outcome, Exception) and not isinstance(decisive(outcome), Postpone))
 
     @property
     def winner(self) -> str | None:
@@ -166,7 +131,7 @@ class Race:
             return None
         completed = [name for name, each in self.branches.items() if each.has_completed_child]
         takers = [name for name, each in self.branches.items()
-                  if each.has_unused_take and name not in (first, *completed)]
+                  if each.unused_take and name not in (first, *completed)]
         # A completed child, such as a payment, counts for more than a signal or a message. If the
         # first branch has one itself, the other branches with one are not late. The takers always
         # get a turn to handle their messages, but cannot win over a completed child.
@@ -175,64 +140,12 @@ class Race:
         return {"turns": [*late, first], "losers": takers if completed else [],
                 "waits": self.branches[first].last_waits, "stopped": stopped}
 
-    def result(self) -> Winner:
-        """Returns the winner, or raises its error."""
-        if isinstance(self._outcome, Winner):
-            return self._outcome
-        raise self._outcome or asyncio.CancelledError
-
-    async def _run_tasks(self) -> None:
-        for name in self.branches:
-            task = asyncio.create_task(self._run_branch(name))
-            self._replay.branch_tasks.add(task)
-            task.add_done_callback(self._replay.branch_tasks.discard)
-        try:
-            await self._decided.wait()
-        except asyncio.CancelledError as error:
-            self._decide(None, error)
-            raise
-
-    async def _run_threads(self) -> None:
-        """Runs the branches of a plain handler. A nested race joins the outer race's Lockstep."""
-        outer = Lockstep.current(self._replay)
-        lockstep = outer or Lockstep(self._replay, Line())
-        for name in self.branches:
-            lockstep.start(partial(complete, self._run_branch(name)))
-        if outer:  # the outermost race runs all threads, so this one only waits
-            return outer.wait_until(self._decided.is_set)
-        try:
-            await lockstep.run(lambda: self._replay.decide_or_sleep(lockstep.line))
-        except BaseException as error:
-            self._decide(None, error)
-            lockstep.abandon()
-            raise
-
-    async def _run_branch(self, name: str) -> None:
-        """Calls a branch's function. If the branch may win, its outcome decides the race."""
-        BRANCH.set(branch := self.branches[name])
-        outcome: Winner | BaseException
-        try:
-            value: Any = self._functions[name]()
-            is_async = running_loop() and inspect.isawaitable(value)
-            outcome = Winner(name, await value if is_async else value)
-        except BaseException as error:
-            outcome = error
-        if self._outcome is not None:  # another branch has won meanwhile
-            return
+    def _end(self, branch: Branch, outcome: Winner | BaseException) -> None:
         if self._turns:  # the race is late
             self._endings[branch] = outcome
             self._turns.end(branch)
         elif not branch.is_known_loser:
-            self._decide(branch, outcome)
+            self._decide(outcome, branch)
 
     def _let_win(self, branch: Branch) -> None:
-        self._decide(branch, self._endings[branch])
-
-    def _decide(self, winner: Branch | None, outcome: Winner | BaseException) -> None:
-        """Sets the outcome and withdraws the other branches. Only the first call counts."""
-        if self._outcome is None:
-            self._outcome = outcome
-            for branch in self.branches.values():
-                branch.is_withdrawn = branch is not winner
-            self._replay.withdraw_losers()
-            self._decided.set()
+        self._decide(self._endings[branch], branch)

@@ -31,8 +31,7 @@ from .job_protocol import StepJob
 from .journal import Journal, new_response
 from .line import Line, is_abandoned, is_due_to_start, is_paused, is_stuck, resume
 from .lockstep import Lockstep
-from .race_guessing import RaceGuesser
-from .rivals import WAITS, yields_to
+from .rivals import WAITS, holds_back, yields_to
 from .states import (
     ATTEMPT,
     BRANCH,
@@ -60,8 +59,6 @@ class Replay:
     def __init__(self, job: StepJob, attempt: Attempt, journal: Journal) -> None:
         self.operations: set[Operation] = set()
         """The operations that are open: the handler has called them, and they have not returned."""
-        handler = attempt.handler
-        self.guesser = RaceGuesser(handler.warn) if handler.guesses_races else None
         self.stops = StopPolicy(job, attempt)
         self.branch_tasks: set[asyncio.Task[None]] = set()
         """References to the tasks of races' branches. An event loop does not keep its tasks alive,
@@ -78,11 +75,11 @@ class Replay:
         self._job = job
         self._attempt = attempt
         self._journal = journal
-        self._rules = handler.rules
+        self._rules = attempt.handler.rules
         self._lines: dict[asyncio.AbstractEventLoop, Line] = {}
         self._counter = itertools.count()
         self._turn = 0
-        """How many top-level outcomes the handler has received."""
+        """How many outcomes the handler has received."""
         self._to_next_run: Callable[[], Halt] | None = None
         """After `Job.continue_with`, the function that returns the Halt for it."""
         self._watchers: set[Future[None]] = set()
@@ -105,7 +102,8 @@ class Replay:
     def races(self) -> list[str]:
         """Returns the names of the races in which the caller runs, the outermost first."""
         branch = self.branch_in(self.enclosing())
-        return [each.race for each in branch.with_outer()][::-1] if branch else []
+        branches = branch.with_outer() if branch else ()
+        return [each.race for each in branches if each.race is not None][::-1]
 
     def withdraw_losers(self) -> None:
         """Stops the paused operations of losing branches. Any other stops when it pauses."""
@@ -125,8 +123,6 @@ class Replay:
     def close(self, operation: Operation) -> None:
         """Removes an operation. A cancelled workflow is interrupted when its last one closes."""
         self.operations.remove(operation)
-        if self.guesser:
-            self.guesser.discard(operation)
         if self._attempt.phase == "stopping" and self.stops.is_cancelled and not self.operations:
             self._job._interrupt("cancelled")
         self.changed()
@@ -448,11 +444,9 @@ class Replay:
         return None
 
     def _deliver(self, operation: Operation) -> None:
-        if self.guesser:
-            self.guesser.observe()
         if operation.entry:
             self._journal.note_seen(operation.entry)
-            self._turn += not operation.parent
+            self._turn += 1
         resume(operation, "delivered")
 
     async def _start_next(self, live: list[Operation]) -> bool:
@@ -493,8 +487,6 @@ class Replay:
         """
         journal, attempt, now = self._journal, self._attempt, monotonic()
         waits = sorted((each for each in live if each.state == "waiting"), key=lambda it: it.number)
-        if self.guesser:
-            waits = self.guesser.eligible(waits, list(self.operations), self._turn)
         rest = min((each.due - now for each in live if each.state == "resting"
                     and not self.stops.is_held_back(each)), default=math.inf)
         # The job normally stays on its worker while a step runs. It does not for the blocking wait
@@ -506,10 +498,13 @@ class Replay:
         stays |= rest <= _MAX_REST or (rest < math.inf and not journal.may_suspend)
         # A postponed job sends no suspension, so only a poll fixes the deadlines of its waits.
         postpones = any(each.state == "postponed" for each in live)
+        overdue = (each for each in waits if journal.has_event(each.wait))
+        if stays and not self._job._interruption and holds_back(list(self.operations), overdue):
+            return rest
         if yielding := [each for each in live
                         if not self.stops.is_held_back(each) and yields_to(each, waits)]:
-            # Poll until no wait finishes, because a receive takes no message in a poll in which
-            # another wait has finished before it.
+            # Poll until no wait finishes, because a poll that finishes one may leave the events of
+            # the others to the next.
             has_finished = await self._poll(waits)
             for operation in yielding:
                 operation.has_checked_rivals = not has_finished
@@ -528,7 +523,10 @@ class Replay:
         entries, remaining = await self._journal.poll([each.wait for each in waits])
         for each in filter(is_paused, waits):
             left = remaining.get(each.name, 0) / 1000
-            each.due = monotonic() + min(left, _POLL_INTERVAL) if left else 0
+            # A poll stops at a signal or a message. Another is cheaper than a suspension that ends
+            # at once.
+            is_next = not left or entries and self._journal.has_event(each.wait)
+            each.due = 0 if is_next else monotonic() + min(left, _POLL_INTERVAL)
             if each.name in entries:
                 each.entry = entries[each.name]
                 resume(each, "active")

@@ -10,7 +10,7 @@ broker has given that to one of its waits.
 """
 from collections.abc import Iterable
 
-from .states import Branch, Operation
+from .states import PAUSED, Branch, Operation
 
 WAITS = ("wait", "receive")
 
@@ -19,15 +19,31 @@ def yields_to(operation: Operation, others: Iterable[Operation]) -> bool:
     """Whether a queued step or fan-out must let one of `others`, in a rival branch, go first."""
     if operation.sort in WAITS or operation.state != "queued":  # "queued" means about to start
         return False
+    if operation.is_resumed:  # its join must be in the poll, because it may have ended first
+        return False
     # Races can be nested, so the operation has a branch in each race around it.
-    branches = [each for each in operation.branches if not _must_go_on(each, operation)]
-    return any(
-        rival is not branch and rival.race == branch.race and _precedes(other, rival, operation)
-        for branch in branches for other in others for rival in other.branches)
+    branches = [each for each in operation.branches
+                if each.race is not None and not _must_go_on(each, operation)]
+    return any(rival.is_sibling_of(branch) and _precedes(other, rival, operation)
+               for branch in branches for other in others for rival in other.branches)
+
+
+def holds_back(operations: Iterable[Operation], overdue: Iterable[Operation]) -> bool:
+    """Whether a step handles a signal or message that came before a rival's event.
+
+    overdue: The waits whose events were stored before the attempt began. A worker that had been
+        there in time would have run the step first.
+    """
+    handling = {branch for each in operations if each.sort == "step" and each.state not in PAUSED
+                for branch in each.branches if branch.is_handling and branch.race is not None}
+    return bool(handling) and any(rival.is_sibling_of(branch) for wait in overdue
+                                  for rival in wait.branches for branch in handling)
 
 
 def _must_go_on(branch: Branch, operation: Operation) -> bool:
     """Whether a branch may start the operation without regard to its rivals."""
+    if operation.name in branch.inner_records:  # it only saves the result of an inner race
+        return True
     if operation.sort == "step":
         # The step may handle a message or record a child's payment, which would otherwise be lost.
         has_received = branch.has_taken or branch.has_completed_child
@@ -53,7 +69,7 @@ def _precedes(other: Operation, rival: Branch, operation: Operation) -> bool:
     # A sleep that is over brings no request to stop, so a step still starts beside it. An owned
     # child does not, because the race would stop that child as soon as the sleep wins.
     is_sleep = other.wait and other.wait.get("sleep")
-    holds_back = operation.owns or not is_sleep
+    goes_first = operation.owns or not is_sleep
     # Only the broker knows whether the wait's signal is stored. `Replay` polls it, and sets
     # `has_checked_rivals` if no wait has finished. The operation then starts.
-    return not operation.has_checked_rivals and holds_back
+    return not operation.has_checked_rivals and goes_first

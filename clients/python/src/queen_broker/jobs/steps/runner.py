@@ -13,7 +13,7 @@ from time import monotonic
 from typing import Any, NamedTuple, NoReturn
 
 from ...base.arguments import to_json, to_stored
-from ...base.durations import Backoff, retry_delay
+from ...base.durations import Backoff, Duration, check_retries, limit, retry_delay
 from ...errors import Postpone, QueenError, StepError, Unwind, decisive, describe, is_permanent
 from .branches import Branches
 from .failures import rebuild, to_failure
@@ -23,6 +23,7 @@ from .journal import Journal
 from .owned import OwnedChildren
 from .replay import Replay
 from .states import Attempt, Halt, Operation
+from .value_types import types_of
 
 log = logging.getLogger(f"{__package__}.steps")
 """The logger of `steps.steps`, which applications may have configured by that name."""
@@ -36,6 +37,19 @@ class StepOptions(NamedTuple):
     retries: int = 0
     backoff: Backoff = (1, 60)
     timeout: float | None = None
+
+
+NO_OPTIONS = StepOptions()
+
+
+def to_step_options(retries: int, backoff: Backoff, timeout: Duration | None) -> StepOptions:
+    """Validates the options of `Job.step`, and converts the timeout to seconds."""
+    if not retries and timeout is None:
+        return NO_OPTIONS
+    check_retries(retries, backoff)
+    if not (length := limit("timeout", timeout)):  # `limit` gives infinity for None
+        raise ValueError("the timeout of a step must be positive")
+    return StepOptions(retries, backoff, length if length < math.inf else None)
 
 
 class StepRunner:
@@ -80,7 +94,8 @@ class StepRunner:
         led to the step "wallet" in an earlier attempt, but the handler now skips "wallet".
         """
         # Count before the pause. The handler may not have reacted yet to a later failure.
-        failures = len(self._branches.failed)
+        # The step that saves a race's winner is new if a deploy has put old code into that race.
+        failures = operation.name not in self._owned.ended_races and len(self._branches.failed)
         await self._replay.start(operation)
         if failures and (error := self._branches.deviation(failures)):
             await self.halt(operation, error)
@@ -195,15 +210,16 @@ class StepRunner:
         """Saves a value and sets the operation's entry. Halts the attempt if that fails."""
         journal, name, parent = self._journal, operation.name, operation.parent
         try:
-            text = to_stored(value, _MAX_VALUE)
+            text, types = to_stored(value, _MAX_VALUE), types_of(value)
         except Exception as error:
             await self._save_unstorable(operation, describe(error), started_at)
+        members = {"types": to_json(types)} if types else {}
         request = journal.send_save(text, name, "step", parent.name if parent else None,
-                                    durationMs=_since(started_at))
+                                    durationMs=_since(started_at), **members)
         operation.move("saving")
         try:
             operation.entry = await self._replay.despite_timers(
-                operation, journal.saved, request, "step", text)
+                operation, journal.saved, request, "step", text, types)
         except QueenError as error:
             operation.move("active")
             if isinstance(error, StepError):  # the broker has rejected the value

@@ -95,7 +95,8 @@ class Halt(NamedTuple):
     An interruption of the job also halts the attempt, but has no Halt.
     """
 
-    reason: Literal["suspended", "postponed", "failed", "undecryptable"]
+    reason: Literal["suspended", "postponed", "failed", "undecryptable", "miscoded"]
+    """A "miscoded" job is postponed until its code is corrected; see `misuse`."""
     error: BaseException | None = None
     suspension: tuple[str, dict[str, Any]] | None = None
     """For a suspended job, the name of its first wait, and the request that suspends it. The worker
@@ -133,6 +134,10 @@ class Attempt:
     def lacks_key(self) -> bool:
         """Whether the attempt has halted because the broker cannot decrypt the job's values."""
         return self.halted is not None and self.halted.reason == "undecryptable"
+
+    @property
+    def code_error(self) -> BaseException | None:
+        return self.halted.error if self.halted and self.halted.reason == "miscoded" else None
 
     def enter(self, phase: Phase) -> None:
         """Moves on to a phase, unless the attempt is already past it. Any thread may call this."""
@@ -172,7 +177,7 @@ class Attempt:
 
 @dataclass(eq=False, slots=True)
 class Branch:
-    """One of the functions of `Job.race`, in one attempt.
+    """One of the functions of `Job.race` or `Job.all`, in one attempt.
 
     `races` decides the winner. `rivals` and `late` read what the branch has received and done, so
     that the end of the race loses no signal, message or completed child.
@@ -183,13 +188,15 @@ class Branch:
     """
 
     attempt: Attempt
-    race: str
-    """The name of the race."""
+    call: object
+    """Stands for the call of `race` or `all`. Its branches are *siblings*."""
+    race: str | None
+    """The name of the race, or None in `Job.all`."""
     step: "Operation | None"
     """The step in whose function the race runs, if any."""
     outer: "Branch | None"
     """The branch of another race in which this race runs, if any."""
-    is_known_loser: bool
+    is_known_loser: bool = False
     """Whether an earlier attempt has saved that this branch cannot win."""
     is_withdrawn: bool = False
     """Whether the race has been decided against this branch in this attempt."""
@@ -199,9 +206,11 @@ class Branch:
     """The names of the waits that it has reached since its last step or child."""
     has_taken: bool = False
     """Whether its last finished wait took a signal or message, and no child has ended since."""
-    has_unused_take: bool = False
-    """Whether it has taken a signal or a message, and has neither begun a step nor reached a wait
-    or a child since.
+    is_handling: bool = False
+    """Whether it has reached only new steps since it took a signal or message."""
+    unused_take: str | None = None
+    """The wait that has taken a signal or a message, if the branch has neither begun a step nor
+    reached a wait or a child since.
     """
     inner_records: set[str] = field(default_factory=set)
     """The names of the steps that save its inner races. They do not count as using a take."""
@@ -222,17 +231,22 @@ class Branch:
         """
         self.has_completed_child &= operation.sort == "step"  # any other sort clears the flag
         if operation.sort != "step" or not is_new:
+            self.is_handling = False
             self._use_take(operation)
         is_wait = operation.sort in ("wait", "receive")
         self.last_waits = [*self.last_waits, operation.name] if is_wait else []
 
     def start_step(self, step: "Operation") -> None:
-        self.has_run_step = True
+        self.has_run_step |= step.name not in self.inner_records
         self._use_take(step)
 
     def _use_take(self, operation: "Operation") -> None:
-        """Clears `has_unused_take`, unless the operation only saves the result of an inner race."""
-        self.has_unused_take &= operation.name in self.inner_records
+        """Clears `unused_take`, unless the operation only saves the result of an inner race."""
+        if operation.name not in self.inner_records:
+            self.unused_take = None
+
+    def is_sibling_of(self, other: "Branch") -> bool:
+        return other is not self and other.call is self.call
 
     def defers(self, operation: "Operation") -> bool:
         """Whether a late race keeps the branch from going on with this operation."""
@@ -264,10 +278,10 @@ class Operation:
     number: int
     """A counter that orders the operations as the handler has called them."""
     turn: int
-    """How many top-level outcomes the handler had received when it made this call."""
+    """How many outcomes the handler had received when it made this call."""
     branch: Branch | None
-    """The innermost branch of a race that has made the call. It is None inside the function of a
-    branch's step, because that step finishes whoever wins.
+    """The innermost branch that has made the call. It is None inside the function of a branch's
+    step, because that step finishes whoever wins.
     """
     state: State = "active"
     entry: Any = None
@@ -300,6 +314,8 @@ class Operation:
     """Whether its function has ended after it was told that the job must stop."""
     owns: bool = False
     """Whether this is an `invoke` whose child must stop if the job goes on without it."""
+    is_resumed: bool = False
+    """Whether this is a fan-out whose children an earlier attempt has created."""
     has_checked_rivals: bool = False
     """Whether a poll has shown that no wait in another branch of its race has finished. Until then,
     a queued step or fan-out does not start, so that a stored stop signal wins; see `rivals`.
@@ -363,6 +379,6 @@ class Operation:
 ATTEMPT: ContextVar[Attempt | None] = ContextVar("queen_broker.attempt", default=None)
 """The attempt whose handler has led to the current call."""
 BRANCH: ContextVar[Branch | None] = ContextVar("queen_broker.branch", default=None)
-"""The innermost branch of a race that has led to the current call."""
+"""The innermost branch of `Job.race` or `Job.all` that has led to the current call."""
 ENCLOSING: ContextVar[Operation | None] = ContextVar("queen_broker.step", default=None)
 """The innermost step whose function has led to the current call."""

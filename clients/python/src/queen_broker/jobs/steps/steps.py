@@ -14,57 +14,45 @@ flags of `_rules` say how a workflow differs from a task; see `rules`.
 """
 import asyncio
 import inspect
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from copy import deepcopy
 from dataclasses import replace
 from time import monotonic
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NoReturn
 from urllib.parse import urlencode
 
-from ...base.arguments import as_annotated, to_stored
-from ...base.durations import Duration
+from ...base.arguments import to_stored
+from ...base.durations import Backoff, Duration
 from ...base.greenlets import running_loop
 from ...errors import (
-    QueenError, StepError, StepTimeoutError, Unwind, describe, drop_tracebacks, is_permanent)
+    CodeError, LostResultError, QueenError, StepError, StepTimeoutError, Unwind, ValidationError,
+    describe, drop_tracebacks, is_permanent)
 from ...protocol.message import CONTINUE, Call, check_name
-from . import children
+from . import children, fork
 from .branches import Branches
+from .children import Children, JoinOptions
 from .continuation import continue_with
 from .failures import rebuild
 from .functions import Detached, Functions
 from .job_protocol import StepJob
 from .journal import MAX_NAMES, Journal
+from .misuse import Misuses, await_correction
 from .owned import OwnedChildren
 from .race_names import to_parent
-from .races import Races, Winner
+from .races import Races
 from .replay import Replay
-from .runner import StepOptions, StepRunner, unstorable_error
+from .runner import NO_OPTIONS, StepRunner, to_step_options, unstorable_error
 from .states import Attempt, Halt, Operation, Sort
 from .takes import TAKEN
-from .waits import to_timeout, to_wait
+from .value_types import to_value
+from .waits import to_wait
 
 _MARGIN = 2  # seconds by which a replay may be late in cancelling an abandoned step; a guess
 _KINDS = {"step": ("step", "unstorable"), "wait": ("signal", "timeout"),
           "receive": ("message", "timeout"), "fan-out": ("children", "timeout")}
 """For each sort of operation, the kinds of entry that it can have, apart from failures."""
 _NO_CHILDREN = dict.fromkeys(children.COUNTS, 0)
-
-
-class JoinTimeout(NamedTuple):
-    """The options of the wait for a step's children, which is called their join."""
-
-    length: Duration | None
-    cancels: bool
-    """Whether the timeout cancels the unfinished children."""
-    owns: bool = False
-    """Whether the job owns the one child, which then never runs after the job has gone on."""
-
-    def to_fields(self) -> dict[str, Any]:
-        """Returns them for the request that creates the children. Raises ValueError."""
-        flags = {"cancelOnTimeout": self.cancels, "owned": self.owns}
-        length = {} if self.length is None else to_timeout(self.length)
-        return length | {name: True for name, is_set in flags.items() if is_set}
 
 
 class Steps:
@@ -80,6 +68,7 @@ class Steps:
         self.functions = Functions(job, attempt, self.journal, self.replay)
         self.branches = Branches(job, self.journal, self._rules)
         self._owned = OwnedChildren(job, attempt, self.journal, self.replay)
+        self._misuses = Misuses(attempt, self.journal, self.replay, self.branches)
         self._runner = StepRunner(
             job, attempt, self.journal, self.replay, self.functions, self.branches, self._owned)
 
@@ -89,7 +78,9 @@ class Steps:
         The tasks must go too, because an asyncio task has its own reference to its error's
         traceback.
         """
-        for error in (self._raised, *self.branches.child_errors.values()):
+        halt = self._attempt.halted
+        for error in (self._raised, halt.error if halt else None,
+                      *self.branches.child_errors.values()):
             drop_tracebacks(error)
         for operation in list(self.branches.reached.values()):
             drop_tracebacks(operation.error)
@@ -100,8 +91,8 @@ class Steps:
         """Finishes the attempt after the handler has returned, or has raised `error`.
 
         It waits for the running steps, and reports a failed step to the broker. Returns the error
-        with which the attempt ends, or None if the job completes, suspends or lacks a decryption
-        key.
+        with which the attempt ends, or None if the job completes, suspends, or waits for a
+        decryption key or a correction.
         """
         self._raised = error
         job, attempt, branches = self._job, self._attempt, self.branches
@@ -114,7 +105,7 @@ class Steps:
             halt = attempt.halted  # a step that was still running has halted the attempt
         if attempt.suspension and attempt.suspension[0] == CONTINUE:  # after `continue_with`
             await self._release_unseen(TAKEN)  # the next run gets both signals and messages
-        if attempt.lacks_key or attempt.suspension:
+        if attempt.lacks_key or attempt.suspension or attempt.code_error:
             return None
         if job._interruption:
             if job._interruption == "timeout" and branches.ended_at:
@@ -135,9 +126,14 @@ class Steps:
         return error
 
     async def step(
-        self, name: str, function: Callable[[], Any], options: StepOptions, returns: Any
+        self, name: str, function: Callable[[], Any], returns: Any = None, retries: int = 0,
+        backoff: Backoff = NO_OPTIONS.backoff, timeout: Duration | None = None,
     ) -> Any:
-        """Runs or replays a step, and returns its value converted to the type `returns`."""
+        """Runs or replays a step, and returns its value. The arguments are those of `Job.step`."""
+        try:
+            options = to_step_options(retries, backoff, timeout)
+        except ValueError as error:
+            self._misuses.reject(error if self._misuses.are_catchable else StepError(str(error)))
         await self._owned.stop_before(name)
         with self._operation(name, "step") as operation:
             if operation.branch:
@@ -147,9 +143,13 @@ class Steps:
             elif operation.entry["kind"] == "unstorable":
                 await self._runner.halt(
                     operation, unstorable_error(name, operation.entry["value"]["message"]))
-            return as_annotated(function, returns, (await self._result(operation))["value"])
+            entry = await self._result(operation)
+        try:
+            return to_value(entry, function, returns)
+        except ValidationError as error:  # a fallback must not follow a step that has run
+            self._misuses.reject(error, name)
 
-    async def wait(self, name: str, signals: list[str], until: Any, is_sleep: bool) -> Any:
+    async def wait(self, name: str, signals: Collection[str], until: Any, is_sleep: bool) -> Any:
         """Waits for one of the signals, and returns the wait's entry.
 
         `until` is a time or a duration. When it passes, a sleep returns, and any other wait raises
@@ -166,51 +166,71 @@ class Steps:
         self.journal.has_mail = True  # the worker then checks for unread messages at the job's end
         await self._owned.stop_before(name)
         with self._operation(name, "receive") as operation:
-            if guesser := self.replay.guesser:
-                guesser.add(operation, topics)
             await self._wait(operation, topics, timeout, fields={})
             return await self._result(
                 operation, f"no message of the topic {' or '.join(topics)} has arrived in time")
 
-    async def race(self, name: str, branches: Mapping[str, Callable[[], object]]) -> Winner:
+    async def race(self, name: str, branches: fork.Functions) -> fork.Winner:
         def save(step: str, value: object) -> Any:
-            return self.step(step, lambda: value, StepOptions(), returns=None)
+            return self.step(step, lambda: value)
 
         def reach(step: str) -> None:
             with self._operation(step, "step"):
                 pass
 
-        races = Races(self._attempt, self.journal, self.replay, self._owned, save, reach)
+        races = Races(
+            self._attempt, self.journal, self.replay, self._owned, self._misuses, save, reach)
         return await races.run(name, branches)
 
-    async def invoke(self, name: str, call: Call[Any], timeout: JoinTimeout) -> Any:
+    async def all(self, name: str, branches: fork.Functions) -> dict[str, Any]:
+        if not fork.are_branches(branches):
+            self._misuses.reject(
+                StepError(f"job.all needs a dictionary of names and functions for {name}"))
+        return await fork.All(self.replay, self._attempt, branches).values(self.journal)
+
+    async def invoke(self, name: str, call: Call[Any], options: JoinOptions) -> Any:
         """Runs a call as a fan-out of one child, and returns its result or raises its error."""
         if isinstance(call, Call):  # anything else is rejected when the child is created
             call = replace(call, is_invoked=True)
-        if timeout.cancels:
-            timeout = timeout._replace(owns=True)
-        outcomes, _ = await (await self.children(name, [call], timeout))._page(after=-1)
+        done, entry = await self._fan_out(name, [call], options)
+        outcomes, _ = await done._page(after=-1)
         if len(outcomes) != 1:
-            raise StepError(f"{name} invokes one child now, but is saved as a fan-out")
-        if error := children.to_error(name, outcomes[0]):
-            self.branches.child_errors[name] = error
-            self.branches.ended_at = name
-            if timeout.owns:  # note the latest failed step, to see whether another fails later
-                self.branches.given_up[name] = self.branches.failed[-1:]
-            raise error
-        return call.decode(outcomes[0].result)
+            self._misuses.fail(StepError(
+                f"{name} invokes one child now, but is saved as a fan-out; give it a new name"))
+        try:
+            if not (error := children.to_error(name, outcomes[0])):
+                return call.decode(outcomes[0].result)
+        except (LostResultError, ValidationError) as lost:  # the child has done its work
+            self._misuses.reject(lost, name)
+        if entry.get("owned"):  # note the latest failed step, to see whether another fails later
+            self.branches.given_up[name] = self.branches.failed[-1:]
+        self._raise_for_child(name, error)
 
-    async def children(self, name: str, calls: Any, timeout: JoinTimeout) -> children.Children:
-        """Creates the children unless an earlier attempt has, and waits until all have finished."""
-        await self._owned.stop_before(name, timeout.owns)
+    async def children(self, name: str, calls: Any, options: JoinOptions) -> Children:
+        """Runs a fan-out. It raises for failed children only if its join was stored with that rule,
+        because one that has returned must return again.
+        """
+        done, entry = await self._fan_out(name, calls, options)
+        if done.failed and options.requires_all and entry.get("requiresAll"):
+            self._raise_for_child(name, children.to_count_error(name, done))
+        return done
+
+    async def _fan_out(self, name: str, calls: Any, options: JoinOptions) -> tuple[Children, Any]:
+        """Creates the children unless an earlier attempt has, and waits until all have finished.
+
+        Returns their counts, and the join's entry.
+        """
+        stored = self.journal.stored(name)
+        owns = bool(stored.get("owned")) if stored else options.owns
+        await self._owned.stop_before(name, owns)
         with self._operation(name, "fan-out") as operation:
             await self.replay.defer(operation)
-            is_stored = operation.entry or name in self.journal.pending
-            if is_stored and timeout.owns:
+            if stored and owns:
                 self._owned.joins[name] = operation
-            if not is_stored:
-                await self._create(operation, calls, timeout)
-            elif not operation.entry:  # an earlier attempt has created the children
+            if not stored:
+                await self._create(operation, calls, options)
+            elif not operation.entry:
+                operation.is_resumed = True
                 await self._start_wait(operation)
             if not operation.entry:
                 await self._await(operation, {**operation.names, "join": True})
@@ -218,8 +238,13 @@ class Steps:
                 operation, f"the children of step {name} have not finished in time")
         total, completed, dead, cancelled, removed = map(entry["value"].get, children.COUNTS)
         path = f"children?{urlencode({'name': name, 'limit': 100})}&after="
-        return children.Children(total, completed, dead, cancelled, removed,
-                                 lambda after: self._request("read", f"{path}{after}"))
+        return Children(total, completed, dead, cancelled, removed,
+                        lambda after: self._request("read", f"{path}{after}")), entry
+
+    def _raise_for_child(self, name: str, error: BaseException) -> NoReturn:
+        self.branches.child_errors[name] = error
+        self.branches.ended_at = name
+        raise error
 
     async def continue_with(self, args: dict[str, object]) -> NoReturn:
         await continue_with(self._job, self._attempt.handler, self.journal, self.replay,
@@ -322,6 +347,7 @@ class Steps:
                 # lacks it, and `bool()` then gives False.
                 if getattr(task, "cancelling", bool)():
                     raise asyncio.CancelledError
+            self._misuses.check_receives(operation)
             yield operation
         except Detached:  # the step's function goes on, but its caller sees a plain cancellation
             raise asyncio.CancelledError from None
@@ -342,11 +368,15 @@ class Steps:
         try:
             check_name("the name of a step", name)
         except ValueError as error:
-            raise StepError(str(error)) from None
+            self._misuses.reject(StepError(str(error)))
         if name in branches.reached:
-            raise StepError(f"the step name {name} is used twice in one attempt")
+            self._misuses.reject(StepError(
+                f"the step name {name} is used twice in one attempt; in a loop, add the item's id "
+                "to the name"))
         if name not in journal.names and len(journal.names) >= MAX_NAMES:
-            raise StepError(f"a job can have at most {MAX_NAMES} steps, so {name} cannot run")
+            self._misuses.reject(StepError(
+                f"a job can have at most {MAX_NAMES} steps, so {name} cannot run; use "
+                "continue_with, or give each item to a child"))
         if entry := journal.unreached.get(name):
             self._check_kind(entry, name, sort)
         operation = branches.reached[name] = self.replay.open(name, sort)
@@ -366,13 +396,14 @@ class Steps:
         return operation
 
     def _check_kind(self, entry: Any, name: str, sort: Sort) -> None:
-        """Raises StepError if a name was saved for another sort of operation, as after a deploy."""
+        """Fails the attempt if a name was saved for another sort of operation."""
         if entry["kind"] in ("failure", "abandoned", *_KINDS[sort]):
             return
         # A stored history may have an empty fan-out as a plain step.
         if sort == "fan-out" and entry["value"] == _NO_CHILDREN:
             return
-        raise StepError(f"{name} is a {sort} now, but is saved as a {entry['kind']}")
+        self._misuses.fail(StepError(
+            f"{name} is a {sort} now, but is saved as a {entry['kind']}; give it a new name"))
 
     async def _start_wait(self, operation: Operation) -> None:
         """Returns when a wait or fan-out may begin. Inside a workflow's step, it halts the attempt.
@@ -387,17 +418,17 @@ class Steps:
                 "function would run again; move the wait out of the step"))
         await self._runner.start(operation)
 
-    async def _create(self, operation: Operation, calls: Any, timeout: JoinTimeout) -> None:
+    async def _create(self, operation: Operation, calls: Any, options: JoinOptions) -> None:
         """Creates the children of a fan-out.
 
         If listing or storing them fails, the operation gets the entry of a failure.
         """
         journal = self.journal
         with self._checking(operation):
-            head = {"name": operation.name} | timeout.to_fields()
+            head = {"name": operation.name} | options.to_fields()
         # The join stores its races, so that the child is found if a deploy removes this `invoke`.
-        if timeout.owns and operation.branch:
-            head["parent"] = to_parent(self.replay.races())
+        if options.owns and (races := self.replay.races()):
+            head["parent"] = to_parent(races)
 
         async def create() -> int:
             given = calls() if callable(calls) else calls
@@ -409,15 +440,19 @@ class Steps:
             return await children.create(journal, head, listed, self._job._encrypted_queue,
                                          self._attempt.handler.resume_priority)
 
-        operation.owns = timeout.owns
+        operation.owns = options.owns
         await self._start_wait(operation)
-        if timeout.owns:
+        if options.owns:
             self._owned.joins[operation.name] = operation
         started_at = monotonic()
         count = await self.functions.call(operation, create)
         if error := operation.error:
             await self._runner.check_failure(operation, error)
             await self._runner.stop_if_quit(operation)
+            if isinstance(error, CodeError):
+                await_correction(self._attempt, str(error))
+            if isinstance(error, children.InvalidList):
+                return self._reject(operation, StepError(str(error)))
             # A plain QueenError means that the request has failed, but the list may be stored. The
             # handler must not go on to a fallback while those children run.
             if type(error) is QueenError:
@@ -434,10 +469,16 @@ class Steps:
         except ValueError as error:
             if self._rules.catches_halts:  # a task may catch this and use the name again
                 del self.branches.reached[operation.name]
-            raise StepError(str(error)) from None
+            self._misuses.reject(StepError(str(error)))
+
+    def _reject(self, operation: Operation, error: StepError) -> None:
+        """Handles a wait or a fan-out that the broker rejects. For a task, it is a failure."""
+        if not self._misuses.are_catchable:
+            self._misuses.reject(error, operation.name)
+        self._runner.fail(operation, error, monotonic())
 
     async def _wait(
-        self, operation: Operation, sources: list[str], until: Any, fields: dict[str, bool]
+        self, operation: Operation, sources: Collection[str], until: Any, fields: dict[str, bool]
     ) -> None:
         """Gives a wait or a receive its entry, unless it has one. `fields` are added to its
         request.
@@ -450,11 +491,11 @@ class Steps:
             await self._await(operation, wait)
 
     async def _await(self, operation: Operation, wait: dict[str, Any]) -> None:
-        """Pauses until the broker has finished a wait. A wait that it rejects becomes a failure."""
+        """Pauses until the broker has finished a wait."""
         operation.wait = wait
         await self.replay.wait(operation)
         if operation.entry["kind"] == "rejected":
-            self._runner.fail(operation, StepError(operation.entry["value"]), monotonic())
+            self._reject(operation, StepError(operation.entry["value"]))
 
     async def _result(self, operation: Operation, timeout: str | None = None) -> Any:
         """Waits until the handler may see the outcome, and returns the entry or raises its error.
@@ -473,7 +514,8 @@ class Steps:
             self._owned.finish(operation, entry)
         # A race must know whether the branch now holds a signal or message; see `states.Branch`.
         for branch in operation.branches if operation.sort != "step" else ():
-            branch.has_taken = branch.has_unused_take = entry["kind"] in TAKEN
+            branch.has_taken = branch.is_handling = entry["kind"] in TAKEN
+            branch.unused_take = operation.name if branch.has_taken else None
         if entry["kind"] == "failure":
             operation.error = operation.error or rebuild(entry["value"])
             self.branches.failed.append(operation)

@@ -6,6 +6,7 @@ shared, so copy an outcome before you change it.
 import logging
 import re
 import traceback
+from time import time
 from typing import Any, Literal, TypedDict
 
 from ...base.durations import retry_delay
@@ -20,6 +21,8 @@ from ..common.logs import worker_logger
 
 log = worker_logger("outcome")
 
+_RETURN_DELAYS = (5, 300)
+"""The least and the most seconds after which a job that needs other code returns; guesses."""
 _MAX_ERROR_LENGTH = 2000  # the broker keeps 4,096 characters
 _LIBRARY_FILE = re.compile(r"[/\\](site-packages|dist-packages|queen_broker)[/\\]|/lib/python3|^<")
 """Matches the path of a file that is not the application's own code."""
@@ -82,6 +85,20 @@ def postponed(job: Delivery, seconds: float) -> Outcome:
     outcome = given_up(job)
     outcome["delayMs"] = round(seconds * 1000)
     return outcome
+
+
+def delay_for_other_code(age: float) -> int:
+    """Returns milliseconds. They are the job's age, so they double each time."""
+    return round(min(max(age, _RETURN_DELAYS[0]), _RETURN_DELAYS[1]) * 1000)
+
+
+def miscoded(job: Job, error: BaseException) -> Outcome:
+    """Logs an error in a job's code, and returns the outcome that postpones the job."""
+    with in_trace_of(job):
+        log.error("%s is postponed until its code is corrected: %s", job, error, exc_info=error)
+    return {"status": "postponed", "interrupted": True, "errorType": "CodeError",
+            "error": _format(error).encode(errors="replace").decode(),
+            "delayMs": delay_for_other_code(time() - job.enqueued_at.timestamp())}
 
 
 def without_result(job: Job, outcome: Outcome, error: Exception) -> Outcome:

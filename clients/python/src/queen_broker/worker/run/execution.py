@@ -21,7 +21,7 @@ from ...jobs.interruption import IN_MIDDLEWARE
 from ...jobs.job import CURRENT_JOB, Handler, Job
 from ...jobs.middleware import RunHooks, around
 from ...jobs.steps.states import ATTEMPT, Attempt, Link
-from ..report.outcome import RELEASED, UNDECRYPTABLE, Outcome
+from ..report.outcome import RELEASED, UNDECRYPTABLE, Outcome, miscoded
 from .at_most_once import run_at_most_once
 from .job_log import ending_of
 from .results import Emits, batch_returned, encode_emitted, raised, returned
@@ -121,12 +121,12 @@ class Execution:
                     return batch_returned(job, self.handler, result, emits)
             except BaseException as error:
                 self.error = error
-                if self._lacks_key():
-                    return UNDECRYPTABLE
+                if attempt and (outcome := self._postponement(attempt)):
+                    return outcome
                 # A handler that stops because it is interrupted has not failed.
                 return RELEASED if job._interruption else raised(job, self.handler, error)
-            if attempt and self._lacks_key():  # also if the handler has caught that error
-                return UNDECRYPTABLE
+            if attempt and attempt.halted and (outcome := self._postponement(attempt)):
+                return outcome  # also if the handler has caught that error
             return returned(job, self.handler, result, emits)
 
     def free_frames(self) -> None:
@@ -186,8 +186,12 @@ class Execution:
         except BaseException as raised:
             error = raised
         attempt.end("failed" if error else "returned")
+        # The error of a halt has not been raised, so it lacks the place in the handler's code.
+        if error and attempt.halted and (cause := attempt.halted.error) and not cause.__traceback__:
+            cause.__traceback__ = error.__traceback__
         try:
-            error = await self.job._steps.end(error) if self.job._steps else error
+            if self.job._steps or attempt.halted:
+                error = await self.job._tracked().end(error)
         finally:
             # No further step may start now, except those of the middleware, which runs in this
             # task.
@@ -196,6 +200,9 @@ class Execution:
             raise error
         return result
 
-    def _lacks_key(self) -> bool:
-        """Whether the broker could not decrypt the job's steps."""
-        return self.job._attempt is not None and self.job._attempt.lacks_key
+    def _postponement(self, attempt: Attempt) -> Outcome | None:
+        """Returns the outcome of a job that must wait for a decryption key or for a correction."""
+        if error := attempt.code_error:
+            self.error = error
+            return miscoded(self.job, error)
+        return UNDECRYPTABLE if attempt.lacks_key else None

@@ -16,15 +16,13 @@ from ..common.delivery import Delivery
 from ..common.expiry import expiry_of
 from ..common.limits import MAX_PREFETCH
 from ..common.logs import worker_logger
-from ..report.outcome import COMPLETED, RELEASED, Outcome, failed
+from ..report.outcome import COMPLETED, RELEASED, Outcome, delay_for_other_code, failed
 from .hookless_tasks import HooklessTasks
 
 log = worker_logger("admission")
 
 # Seconds; all are guesses.
 _WARNING_INTERVAL = 60
-# The shortest and the longest delay for the job of an unknown task.
-_UNKNOWN_DELAYS = (5, 300)
 # The age at which the notice of an unknown task stops waiting for a worker that knows the task.
 _MAX_NOTICE_AGE = 86_400
 
@@ -65,7 +63,7 @@ class Admission:
     def _postpone_unknown(self, job: Delivery, task: str) -> Outcome:
         """Postpones the job of a task that this worker lacks, because another worker may have it.
 
-        The delay is the job's age, so it doubles each time. A notice that is too old is dropped.
+        A notice that is too old is dropped.
         """
         # Any producer can invent a name, so the log gets it shortened, escaped and without quotes.
         now, age, shown = monotonic(), job.time_in_queue, ascii(task[:200])[1:-1]
@@ -82,5 +80,5 @@ class Admission:
             self._unknown_tasks[task] = now + _WARNING_INTERVAL
         # The ack names the task for the broker's statistics, in valid UTF-8 of limited length.
         job.task = task[:255].encode(errors="replace").decode()
-        delay = min(max(age, _UNKNOWN_DELAYS[0]), _UNKNOWN_DELAYS[1])
-        return {"status": "postponed", "delayMs": round(delay * 1000), "errorType": "UnknownTask"}
+        return {"status": "postponed", "delayMs": delay_for_other_code(age),
+                "errorType": "UnknownTask"}
