@@ -1,7 +1,7 @@
 """Jobs that wait at a receive while a deploy changes it, and readers of an entity that closes."""
 from entity_scenarios import EntityScenario
 from harness.flows import FlowScenario, also
-from harness.programs import DAY, attempt, first, nap, race, receive, sleep, step, version, wait
+from harness.programs import DAY, attempt, first, nap, receive, sleep, step, version, wait
 from harness.scenario import PREVIOUS
 from support.waiting import eventually
 
@@ -128,9 +128,10 @@ class WithoutWorker(FlowScenario):
                          [["message", [["t", 0], "ship#1"]], ["stop", 1]])
 
     def test_a_deadline_after_the_wake_does_not_beat_the_message(self):
-        flow = self.wake(race([receive("r", "t"), step("book")], [sleep("deadline", DAY)]))
+        flow = self.wake(first("one", message=[receive("r", "t"), step("book")],
+                               late=[sleep("deadline", DAY)]))
         self.pass_time(flow, DAY)
-        self.assertEqual(self.result_with_worker(flow), [[0, [["t", 0], "book#1"]]])
+        self.assertEqual(self.result_with_worker(flow), [["message", [["t", 0], "book#1"]]])
 
     def test_the_next_wait_sees_an_event_after_the_wake(self):
         flow = self.wake(first("one", message=[receive("r", "t"), nap()], stop=[wait("stop")]))
@@ -144,14 +145,14 @@ class Retries(FlowScenario):
         for outcome in ("declined", "postpone"):
             worker = self.app.work()
             charge = step("charge", outcome, retries=1, backoffMs=(DAY, DAY), postponeMs=DAY)
-            flow = self.submit(race([charge], [receive("r", "cancel")]))
+            flow = self.submit(first("one", charge=[charge], message=[receive("r", "cancel")]))
             flow.suspended()
             worker.stop()
             send(flow, "stray", "cancel")
             eventually(lambda: flow.status()["state"] == "waiting")
             self.app.broker.time_out(flow.queue, flow.id, "kind = 'attempt'")
             worker = self.app.work()
-            self.assertEqual(flow.result(), [[1, [["cancel", 1]]]])
+            self.assertEqual(flow.result(), [["message", [["cancel", 1]]]])
             worker.stop()
 
 

@@ -110,7 +110,7 @@ class Conditions(Case):
         broker.ack(queue.start(), "postponed", delayMs=HOUR, taskName="order", errorType="CodeError",
                    error="enqueue in a step")
         self.assertEqual(alarms(queue), {"code_error": "order"})
-        [job] = broker.get(f"/jobs/{queue.name}?errorType=CodeError")["jobs"]
+        [job] = broker.get(f"/jobs/{queue.name}", errorType="CodeError")["jobs"]
         self.assertEqual(job["lastError"], "enqueue in a step")
 
     def test_an_untracked_task_whose_leases_keep_expiring(self):

@@ -89,7 +89,8 @@ class LateSaves(Case):
         queue.cancel()
         self.assertEqual(broker.sql(
             f"select status from queen.write_steps_v3(gen_random_uuid(), array[('{message['partitionId']}', 0, 'x', "
-            "'step', 's', null, '1', false, 1, 0, null, false, 0, '{}', null, null, null, null, false)::queen.step_request_v2])"), "lost")
+            "'step', 's', null, '1', false, 1, 0, null, false, 0, '{}', null, null, null, null, false)"
+            "::queen.step_request_v2])"), "lost")
         self.assertEqual(saved_names(queue), [])
 
     def test_an_expired_lease_saves_until_another_takes_the_job(self) -> None:
@@ -306,7 +307,10 @@ class Messages(Case):
     def test_a_retry_reopens_the_receive_whose_timeout_has_killed_the_job(self) -> None:
         queue = Queue(broker)
         message = queue.start()
-        poll(message, {"name": "nap", "sleep": True, "timeoutMs": 0}, receive("r", "t", timeoutMs=0))
+        poll(message, receive("r", "t"))
+        broker.sql("update queen.job_steps s set started_at = s.started_at - interval '1 hour', deadline = now() "
+                   f"from queen.jobs j where s.name = 'r' and s.run_id = j.run_id and j.queue_id = {queue.id}")
+        poll(message, {"name": "nap", "sleep": True, "timeoutMs": 0}, receive("r", "t"))
         broker.step(message, "fail", name="r")
         broker.ack(message, "dlq", error="timeout")
         self.assertEqual(queue.listing()["timedOut"], ["r"])

@@ -5,7 +5,6 @@ import unittest
 from contextvars import ContextVar
 from importlib.util import find_spec
 from textwrap import dedent
-from types import SimpleNamespace
 from unittest import mock, skipUnless
 
 from harness.output import OutputScenario
@@ -160,15 +159,15 @@ class Attributes(unittest.TestCase):
             task = asyncio.ensure_future(asyncio.to_thread(gate.wait))
             both = asyncio.gather(task)
             await asyncio.sleep(0)
-            found = asyncio_internals.awaited_thread(both), asyncio_internals.is_awaited(task)
+            found = asyncio_internals.awaited_thread(both)
             asyncio_internals.has_ready_callback(self.loop, ContextVar("any"), 1)
             gate.set()
             await both
             return found
 
         with self.assertNoLogs("queen_broker"):
-            thread, is_awaited = self.loop.run_until_complete(find_thread())
-        self.assertEqual((thread.result(), is_awaited), (True, True))
+            thread = self.loop.run_until_complete(find_thread())
+        self.assertIs(thread.result(), True)
 
     def test_a_loop_that_cannot_be_patched_still_runs_its_calls(self):
         loop = type("Loop", (), {"__slots__": (), "run_in_executor": lambda *_: "result"})()

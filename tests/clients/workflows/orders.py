@@ -73,7 +73,8 @@ class Order:
         program = [step("charge", outcome)]
         for depth in range(self._random.randrange(3)):
             name, call = f"level {depth}", {"task": "child", "program": program, "shares": True}
-            program = self._random.choice([[invoke(name, options={"cancelOnTimeout": False}, **call)],
+            outlasting = invoke(name, options={"cancelOnTimeout": False}, **call)
+            program = self._random.choice([[outlasting],
                                            [children(name, 1, strict=self.is_declined, **call)],
                                            any_of(name, program, [sleep(f"{name} ends", DAY)])])
         if self.fate in ("completes", "cancelled", "dies"):
