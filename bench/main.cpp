@@ -2,6 +2,7 @@
 #include "ab/command.hpp"
 #include "app/version.hpp"
 #include "commands.hpp"
+#include "pluginhost/isolation/child.hpp"
 #include "queenctl/queenctl.hpp"
 #include "replay/record_command.hpp"
 #include "scale.hpp"
@@ -256,6 +257,7 @@ int run(const Command& command, const std::vector<std::string>& words) {
 } // namespace
 
 int main(int argc, char** argv) {
+    queen::pluginhost::isolation::enable(argc, argv);
     const std::vector<std::string> words(argv + 1, argv + argc);
     if (!words.empty() && (words.front() == "--version" || words.front() == "-V")) {
         std::cout << "queen-bench " << queen::app::version() << "\n";

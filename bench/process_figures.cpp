@@ -67,6 +67,24 @@ std::vector<pid_t> tree_of(pid_t root) {
     return tree;
 }
 
+std::vector<pid_t> source_processes_of(pid_t broker) {
+    std::vector<pid_t> processes = tree_of(broker);
+    std::erase_if(processes, [](pid_t pid) {
+        std::string name;
+        std::ifstream("/proc/" + std::to_string(pid) + "/comm") >> name;
+        return name != "queen-plugin";
+    });
+    return processes;
+}
+
+std::chrono::nanoseconds broker_cpu_of(pid_t broker) {
+    auto total = cpu_of(broker);
+    for (const pid_t pid : source_processes_of(broker)) {
+        total += cpu_of(pid);
+    }
+    return total;
+}
+
 std::int64_t resident_bytes(pid_t pid) {
     const auto fields = stat_of(pid);
     return fields.size() <= kResidentPages

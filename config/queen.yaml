@@ -204,7 +204,9 @@ log:
   # Environment: QUEEN_LOG_JSON
   json: false
 
-# Plugins to load. Each entry has a unique name, the path of the library and, optionally, options.
+# Plugins to load. Each entry has a unique name, the path of the library and, optionally, options. A
+# script, or a source from outside this package, runs in a child process. `isolate: false` runs it
+# inside the broker, and `isolate: true` isolates one of ours.
 plugins:
   - {name: hotlist, path: hotlist.so}
   - {name: sqlscan, path: sqlscan.so}

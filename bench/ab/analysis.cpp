@@ -259,6 +259,10 @@ std::vector<std::string> notes_on(const Experiment& experiment, const Case& test
         }
         notes.push_back(experiment.sides[side].label + ": " + note);
     }
+    if (const auto& [a, b] = experiment.sides; a.loaded.is_isolated != b.loaded.is_isolated) {
+        notes.push_back("only " + (a.loaded.is_isolated ? a : b).label +
+                        " is isolated, which costs some CPU time; --isolate a,b isolates both");
+    }
     if (test.replay) {
         for (const std::string& line : test.replay->assumptions) {
             notes.push_back("assumed: " + line);
@@ -284,7 +288,8 @@ std::vector<std::string> notes_on(const Experiment& experiment, const Case& test
 
 std::vector<std::array<std::string, 2>> setup_of(const Side& side) {
     const Loaded& loaded = side.loaded;
-    return {{"plugin", loaded.id + " " + loaded.version + ", " + loaded.path},
+    return {{"plugin", loaded.id + " " + loaded.version + ", " + loaded.path +
+                           (loaded.is_isolated ? ", isolated" : "")},
             {"options", format_options(loaded.options)},
             {"broker",
              "queend " + loaded.broker_version +

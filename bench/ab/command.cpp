@@ -46,6 +46,7 @@ constexpr ctl::Flag kAbFlags[] = {
     {"rounds", "N", "rounds that the duration is divided into (6), or plays of a recording (3)"},
     {"grace", "TIME", "a side is too slow if it needs more than this to finish a round (5s)"},
     {"seed", "N", "seed for all random choices (1)"},
+    {"isolate", "SIDES", "which sources run in a child process: a, b, a,b or none (as by default)"},
     {"config", "FILE", "configuration of both brokers; plugins and candidates are overridden"},
     {"report", "FILE", "where to write the HTML report (queen-ab.html)"},
     {"charts", "DIR", "also write each chart to an SVG file in this directory"},
@@ -103,6 +104,12 @@ Side read_side(const Arguments& arguments, const std::string& flag, const std::s
     config["plugins"] = YAML::Load("[{name: " + flag + "}, {name: timers, path: timers.so}]");
     config["plugins"][0]["path"] = side.plugin;
     config["plugins"][0]["options"] = options;
+    if (arguments.has("isolate")) {
+        const std::string sides = arguments.text("isolate");
+        check_usage(sides == "a" || sides == "b" || sides == "a,b" || sides == "none",
+                    "--isolate expects a, b, a,b or none");
+        config["plugins"][0]["isolate"] = sides == flag || sides == "a,b";
+    }
     if (ctl::is_script(side.plugin)) {
         config["plugins"][0]["path"] = ctl::kScriptLibrary;
         config["plugins"][0]["options"][ctl::kScriptOption] = side.plugin;

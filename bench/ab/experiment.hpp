@@ -18,6 +18,7 @@ inline constexpr std::chrono::seconds kLongestSlice{10};
 struct Loaded {
     std::string id, version, path; ///< of the plugin
     std::string broker_version;
+    bool is_isolated = false;
     std::map<std::string, std::string> options;        ///< all of the plugin's, as YAML values
     std::map<std::string, std::string> broker_options; ///< those that are not at their default
 };

@@ -83,7 +83,8 @@ Loaded inspect_side(const Side& side, const Endpoint& broker) {
     Loaded loaded{.id = std::string(plugin["id"].string()),
                   .version = std::string(plugin["version"].string()),
                   .path = std::string(plugin["path"].string()),
-                  .broker_version = std::string(status.root()["version"].string())};
+                  .broker_version = std::string(status.root()["version"].string()),
+                  .is_isolated = !plugin["process"].string().empty()};
     add_options(side, loaded);
     return loaded;
 }

@@ -18,6 +18,7 @@ public:
     bool await_progress(Nanoseconds timeout);
     /// Waits for the next response with status 429.
     bool await_throttling(Nanoseconds timeout) const;
+    std::int64_t failed_requests() const { return errors_; }
     /// Waits for the next failed request.
     bool await_error(Nanoseconds timeout) const;
 

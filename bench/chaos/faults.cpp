@@ -1,6 +1,11 @@
 #include "chaos/faults.hpp"
 
+#include "harness/eventually.hpp"
 #include "pause.hpp"
+#include "process_figures.hpp"
+
+#include <algorithm>
+#include <csignal>
 
 namespace queen::bench {
 namespace {
@@ -86,6 +91,58 @@ void fill_database(const Injection& fault) {
     fault.testbed.postgres.free_disk();
 }
 
+/// The processes of the isolated sources of both brokers. One may be waiting for its restart.
+std::vector<pid_t> source_processes(Testbed& testbed) {
+    std::vector<pid_t> all;
+    for (LinkedBroker& broker : testbed.brokers) {
+        std::ranges::copy(source_processes_of(broker.process().pid()), std::back_inserter(all));
+    }
+    return all;
+}
+
+/// Signals the isolated sources, and then calls `await_end` with their processes.
+void disturb_sources(const Injection& fault, int signal, const auto& await_end) {
+    constexpr auto kLongestRestart = 90s;
+    std::vector<pid_t> processes;
+    const auto has_started = [&] { return !(processes = source_processes(fault.testbed)).empty(); };
+    if (!test::eventually(has_started, kLongestRestart)) {
+        throw std::runtime_error("no isolated source was restarted");
+    }
+    // The requests that an earlier fault has failed must not count for this one.
+    const bool is_quiet = test::eventually([&] { return !fault.traffic.await_error(1s); }, 30s);
+    const std::int64_t failed = fault.traffic.failed_requests();
+    for (const pid_t pid : processes) {
+        ::kill(pid, signal);
+    }
+    await_end(processes);
+    fault.traffic.await_progress(30s);
+    if (!is_quiet || fault.traffic.failed_requests() > failed) {
+        throw std::runtime_error("requests failed during the fault of an isolated source");
+    }
+}
+
+void kill_sources(const Injection& fault) {
+    disturb_sources(fault, SIGKILL, [&](const auto&) { pause(fault.length); });
+}
+
+void stop_sources(const Injection& fault) {
+    disturb_sources(fault, SIGSTOP, [&](const std::vector<pid_t>& processes) {
+        pause(fault.length + 100ms);
+        for (const pid_t pid : processes) {
+            ::kill(pid, SIGCONT);
+        }
+    });
+}
+
+void hang_sources(const Injection& fault) {
+    disturb_sources(fault, SIGSTOP, [](const std::vector<pid_t>& processes) {
+        const auto is_gone = [](pid_t pid) { return ::kill(pid, 0) != 0; };
+        if (!test::eventually([&] { return std::ranges::all_of(processes, is_gone); }, 60s)) {
+            throw std::runtime_error("a broker has not killed its hung source");
+        }
+    });
+}
+
 constexpr FaultKind kKinds[] = {
     {"kill-broker", "SIGKILL a broker and restart it", 5, kill_broker},
     {"kill-postgres", "SIGKILL every process of the primary and restart it", 2, kill_postgres},
@@ -95,6 +152,9 @@ constexpr FaultKind kKinds[] = {
     {"cut-clients", "close the clients' connections in mid-request", 3, cut_clients},
     {"cut-standby", "cut replication and cancel the waiting commits", 2, cut_standby},
     {"promote-standby", "as cut-standby, then fail over to the standby", 1, promote_standby},
+    {"kill-sources", "SIGKILL the process of each broker's isolated source", 1, kill_sources},
+    {"stop-sources", "SIGSTOP those processes, and continue them", 1, stop_sources},
+    {"hang-sources", "SIGSTOP those processes until their brokers kill them", 1, hang_sources},
     {"fill-spool", "fill the spool's disk during an outage", 2, fill_spool, true},
     {"fill-database", "fill the primary's data disk, then free it", 2, fill_database, true},
 };

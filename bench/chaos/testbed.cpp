@@ -4,12 +4,24 @@
 
 namespace queen::bench {
 
+namespace {
+
+/// An isolated source serves alone on one broker, and as a canary on the other.
+std::string sources_of(bool has_canary) {
+    return std::string("\nextra_plugins: [{name: isolated, path: hotlist.so, isolate: true}]\n") +
+           (has_canary ? "candidates: {routes: [{queue: '*', split: {a: hotlist, b: isolated}}]}"
+                       : "candidates: {default: isolated}");
+}
+
+} // namespace
+
 LinkedBroker::LinkedBroker(const std::string& directory, const std::string& name,
                            const std::string& queend, const std::string& spool_directory)
     : link_(directory + "/" + name + "-link") {
     reservation_.bind(Poco::Net::SocketAddress("127.0.0.1", 0), /*reuseAddress=*/true,
                       /*reusePort=*/false);
-    options_ = {.config = "database: {sessions: 6, url: " + json::quoted(link_.conninfo()) + "}",
+    options_ = {.config = "database: {sessions: 6, url: " + json::quoted(link_.conninfo()) + "}" +
+                          sources_of(!spool_directory.empty()),
                 .data_directory = directory + "/" + name,
                 // Without a mesh, a broker finds the other's messages at its next reseed.
                 .environment = {"QUEEN_SERVER_ID=" + name, "QUEEN_HOTLIST_RESEED_MS=1000"},

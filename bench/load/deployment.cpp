@@ -84,18 +84,18 @@ std::vector<pid_t> Deployment::processes() const {
 
 CpuTimes Deployment::cpu() const {
     CpuTimes times{.generator = to_seconds(SystemClock::thread_time())};
-    const auto add = [](std::optional<double>& sum, pid_t pid) {
-        sum = sum.value_or(0) + to_seconds(cpu_of(pid));
+    const auto add = [](std::optional<double>& sum, Nanoseconds used) {
+        sum = sum.value_or(0) + to_seconds(used);
     };
     if (options_.broker_pid != 0) {
-        add(times.broker, options_.broker_pid);
+        add(times.broker, broker_cpu_of(options_.broker_pid));
     }
     for (const auto& broker : brokers_) {
-        add(times.broker, broker->pid());
+        add(times.broker, broker_cpu_of(broker->pid()));
     }
     if (const pid_t postmaster = postgres_ ? postgres_->pid() : options_.postgres_pid) {
         for (const pid_t pid : tree_of(postmaster)) {
-            add(times.postgres, pid);
+            add(times.postgres, cpu_of(pid));
         }
     }
     return times;

@@ -3,7 +3,6 @@ queen_library(app
   SOURCES
     broker_app.cpp
     broker_metrics.cpp
-    canaries.cpp
     candidates_report.cpp
     collect.cpp
     config_check.cpp

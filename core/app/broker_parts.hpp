@@ -1,7 +1,6 @@
 #pragma once
 #include "app/background_job.hpp"
 #include "app/broker_app.hpp"
-#include "app/canaries.hpp"
 #include "base/response_budget.hpp"
 #include "base/ticker.hpp"
 #include "broker/candidates/reseed_pages.hpp"
@@ -154,7 +153,6 @@ struct BrokerApp::Parts {
     broker::ReadReseedPage read_reseed_page;
     std::unique_ptr<broker::ClusterShares> cluster_shares;
     BackgroundJob cluster_shares_job;
-    Canaries canaries{settings.data_directory};
     std::unique_ptr<PluginServices> plugin_services;
     std::unique_ptr<pluginhost::PluginHost> plugins;
     std::unique_ptr<broker::Sources> sources;

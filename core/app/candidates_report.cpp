@@ -23,12 +23,25 @@ void write_faults(json::Writer& writer, const pluginhost::FaultCounts& faults) {
     writer.end_object();
 }
 
+void write_isolation(json::Writer& writer, const SourceHealth* health) {
+    writer.key("process");
+    if (health == nullptr) {
+        writer.null().key("lastFailure").null();
+        return;
+    }
+    constexpr std::array kStates{"running", "late", "dead"};
+    writer.string(kStates.at(static_cast<std::size_t>(health->state()))).key("lastFailure");
+    const auto failure = health->last_failure();
+    failure ? writer.string(failure->text) : writer.null();
+}
+
 void write_plugin_fields(json::Writer& writer, const pluginhost::PluginStatus& status,
                          const CandidateFigures& figures) {
     writer.key("name").string(status.name).key("id").string(status.id);
     writer.key("version").string(status.version).key("loaded").boolean(status.loaded);
     writer.key("paused").boolean(status.paused).key("verdict").string(status.verdict);
     write_faults(writer.key("faults"), status.faults);
+    write_isolation(writer, status.health.get());
     figures.write(writer.key("stats"));
 }
 
@@ -173,6 +186,7 @@ void write_status(json::Writer& writer, const std::vector<pluginhost::PluginStat
         writer.key("paused").boolean(plugin.paused).key("verdict").string(plugin.verdict);
         writer.key("faults");
         write_faults(writer, plugin.faults);
+        write_isolation(writer, plugin.health.get());
         writer.end_object();
     }
     writer.end_array();

@@ -126,6 +126,7 @@ void write_experiment(json::Writer& writer, Experiment& experiment,
         writer.key("stopped").null();
     }
     write_targets(writer, results);
+    writer.key("leftOutPairs").integer(results.left_out_pairs);
     writer.key("truncated").boolean(results.truncated).key("groups").begin_array();
     for (std::size_t i = 0; i < results.groups.size(); ++i) {
         write_group(writer, results.groups[i], analysis.groups[i]);

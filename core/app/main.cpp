@@ -7,6 +7,8 @@
 #include "app/version.hpp"
 #include "base/resource_limits.hpp"
 #include "pluginhost/crash_report.hpp"
+#include "pluginhost/isolation/child.hpp"
+#include "pluginhost/watchdog.hpp"
 #include "settings/settings.hpp"
 
 #include <Poco/Exception.h>
@@ -149,6 +151,7 @@ int run(const CommandLine& line) {
     pluginhost::report_plugin_crashes();
     ReloadRequests reloads;
     StopSignal stop([&reloads] { reloads.add([](const auto&) {}); }); // the outcome is logged
+    const pluginhost::Watchdog watchdog;
 
     auto broker = BrokerApp::start(*loaded, reloads, stop.token());
     if (!broker && broker.error().code == Errc::shutting_down) {
@@ -178,6 +181,7 @@ int run(const CommandLine& line) {
 } // namespace queen::app
 
 int main(int argc, char** argv) {
+    queen::pluginhost::isolation::enable(argc, argv);
     try {
         const auto line = queen::app::parse(argc, argv);
         if (line.help) {

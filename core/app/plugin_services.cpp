@@ -85,7 +85,8 @@ pluginhost::HostServices PluginServices::services() {
                     }
                 },
             .conninfo = conninfo_,
-            .wake_consumer = wake_consumer};
+            .wake_consumer = wake_consumer,
+            .wake_all = [this] { parking_.wake_each_scope(); }};
 }
 
 void PluginServices::attach(pluginhost::PluginHost& host) {

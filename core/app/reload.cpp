@@ -108,6 +108,7 @@ void BrokerApp::Parts::route_sources(const settings::Settings& wanted) {
             *std::ranges::find(wanted.plugins, loaded.name, &settings::PluginSettings::name);
         entries.push_back({std::move(loaded.name), std::move(loaded.source),
                            configured.path.substr(configured.path.rfind('/') + 1)});
+        entries.back().health = std::move(loaded.health);
         for (const auto& [name, value] : configured.options) {
             entries.back().options.emplace_back(name, value.text);
         }
@@ -127,7 +128,8 @@ void BrokerApp::Parts::log_plugins() const {
     for (const auto& plugin : plugins->status()) {
         reload_logger().information("plugin loaded name=" + plugin.name +
                                     " kind=" + plugin.kinds.front() + " id=" + plugin.id +
-                                    " version=" + plugin.version + " path=" + plugin.path);
+                                    " version=" + plugin.version + " path=" + plugin.path +
+                                    (plugin.health ? " isolated=true" : ""));
     }
     for (const auto& route : settings.routes) {
         reload_logger().information("candidate route " + settings::format_route(route));
@@ -156,18 +158,11 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     }
 
     // Apply. Only the first step may fail, and it changes nothing if it does.
-    auto watched = canaries.watch(loaded->settings);
     const auto rebuilt = plugins->reload(loaded->settings);
     if (!rebuilt) {
-        pluginhost::record_crashes(std::move(watched));
         return reject(rebuilt.error());
     }
     std::ranges::copy(*rebuilt, std::back_inserter(changes));
-    for (const std::string& name : canaries.forget_crashes()) {
-        if (plugins->source(name)) {
-            changes.push_back({"plugins." + name, "left out after a crash", "loaded"});
-        }
-    }
     route_sources(loaded->settings);
     parking->wake_each_scope(); // a new source learns of a scope from its first pop
     open_timers();

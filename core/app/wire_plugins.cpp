@@ -31,14 +31,14 @@ std::string joined(const settings::Problems& problems) {
 }
 
 /// A sanitizer slows a correct plugin enough to get it paused, and cannot check a paused plugin.
-pluginhost::GuardLimits guard_limits() {
+pluginhost::PluginHost::Config with_limits(pluginhost::PluginHost::Config config) {
     constexpr int kSanitizerSlowdown = 30; // a guess, with room to spare
-    pluginhost::GuardLimits limits;
     if ((pluginhost::this_build().build & (QUEEN_BUILD_ASAN | QUEEN_BUILD_TSAN)) != 0) {
-        limits.budget *= kSanitizerSlowdown;
-        limits.wait_budget *= kSanitizerSlowdown;
+        config.limits.budget *= kSanitizerSlowdown;
+        config.limits.wait_budget *= kSanitizerSlowdown;
+        config.isolation.reply_timeout *= kSanitizerSlowdown;
     }
-    return limits;
+    return config;
 }
 
 } // namespace
@@ -76,18 +76,15 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
                             std::string(text)});
     };
     plugins = std::make_unique<pluginhost::PluginHost>(
-        pluginhost::PluginHost::Config{.folders = settings.plugin_folders,
-                                       .environment = settings::process_environment(),
-                                       .inherited = inherited(effective),
-                                       .limits = guard_limits()},
+        with_limits({.folders = settings.plugin_folders,
+                     .environment = settings::process_environment(),
+                     .inherited = inherited(effective)}),
         std::move(services));
-    const settings::Settings usable = canaries.without_crashed(settings);
-    canaries.watch(usable);
-    const auto problems = plugins->load(usable.plugins);
+    const auto problems = plugins->load(settings.plugins);
     if (!problems.empty()) {
         return fail(Errc::invalid_argument, joined(problems));
     }
-    route_sources(usable);
+    route_sources(settings);
     log_plugins();
     meshes = std::make_unique<broker::Meshes>();
     plugin_services->attach(*plugins);

@@ -1,4 +1,4 @@
-# The public headers, and the package that vendors build against: find_package(queen-plugin 1).
+# The public headers, and the package that vendors build against: find_package(queen-plugin 2).
 add_library(queen_plugin_api INTERFACE)
 add_library(queen::plugin_api ALIAS queen_plugin_api)
 set_target_properties(queen_plugin_api PROPERTIES EXPORT_NAME plugin_api)

@@ -24,6 +24,7 @@ struct QueueEvent {
         source_paused,
         source_error,
         source_crashed,
+        source_late,
         experiment_stopped
     };
 

@@ -7,7 +7,6 @@
 #include <array>
 #include <functional>
 #include <utility>
-#include <vector>
 
 namespace queen::pluginhost {
 namespace {
@@ -21,23 +20,24 @@ using plugin::to_c;
 /// Validates each name that a plugin offers and forwards the valid ones.
 class CheckedSink {
 public:
-    CheckedSink(Guard& guard, plugin::Names& out, std::uint64_t limit) noexcept
-        : guard_(guard), out_(out), limit_(std::min(limit, kMostNames)) {}
+    CheckedSink(Guard& guard, plugin::Names& out, const plugin::Take& take) noexcept
+        : guard_(guard), out_(out), keys_(take.keys), limit_(std::min(take.limit, kMostNames)) {}
 
     queen_name_sink as_c() noexcept {
-        return {this, [](void* self, queen_str partition, std::uint64_t token) noexcept {
-                    return static_cast<CheckedSink*>(self)->add(from_c(partition), token);
-                }};
-    }
-    static queen_counts counts_for(const plugin::Take& take) noexcept {
-        return {
-            take.batch,
-            (take.unordered ? QUEEN_QUEUE_UNORDERED : 0U) | (take.keyed ? QUEEN_QUEUE_KEYED : 0U) |
-                (take.rated ? QUEEN_QUEUE_RATED : 0U),
-            0,
-            [](void* self, queen_str partition, std::uint64_t token, std::uint32_t count) noexcept {
-                return static_cast<CheckedSink*>(self)->add(from_c(partition), token, count);
-            }};
+        queen_name_sink sink{.self = this};
+        sink.add = [](void* self, queen_str partition, std::uint64_t token) noexcept {
+            return static_cast<CheckedSink*>(self)->add(from_c(partition), token);
+        };
+        sink.add_counted = [](void* self, queen_str partition, std::uint64_t token,
+                              std::uint32_t count) noexcept {
+            return static_cast<CheckedSink*>(self)->add(from_c(partition), token, count);
+        };
+        if (keys_ != nullptr) {
+            sink.recount = [](void* self, const queen_uuid* partition_id) noexcept {
+                static_cast<CheckedSink*>(self)->keys_->recount(from_c(*partition_id));
+            };
+        }
+        return sink;
     }
     std::uint64_t accepted() const noexcept { return accepted_; }
 
@@ -48,8 +48,7 @@ private:
             guard_.count(Fault::too_many_names, "take");
             return 1;
         }
-        if (partition.empty() || partition.size() > kMostNameBytes ||
-            partition.find('\0') != std::string_view::npos) {
+        if (!is_partition_name(partition)) {
             guard_.count(Fault::bad_name, "take");
             return 0;
         }
@@ -86,32 +85,31 @@ private:
 
     Guard& guard_;
     plugin::Names& out_;
+    plugin::Keys* const keys_;
     const std::uint64_t limit_;
     std::uint64_t accepted_ = 0;
     bool full_ = false;
     std::array<std::uint64_t, 2 * kMostNames> seen_{};
 };
 
-queen_pop pop_of(const plugin::Take& take) noexcept {
-    queen_pop pop{sizeof(queen_pop),
-                  0,
-                  to_c(take.consumer),
-                  to_c(take.labels.text),
-                  CheckedSink::counts_for(take),
-                  take.slots,
-                  take.weights_version,
-                  take.keys,
-                  nullptr,
-                  nullptr};
-    if (take.keys != nullptr) {
-        pop.weight_of = [](void* keys, queen_str key) noexcept {
-            return static_cast<plugin::Keys*>(keys)->weight_of(from_c(key));
-        };
-        pop.recount = [](void* keys, const queen_uuid* partition_id) noexcept {
-            static_cast<plugin::Keys*>(keys)->recount(from_c(*partition_id));
-        };
-    }
-    return pop;
+queen_take to_c_take(const plugin::Take& take) {
+    const auto weights =
+        take.keys != nullptr ? take.keys->weights() : std::span<const queen_weight>();
+    return {.scope = to_c(take.scope),
+            .round = take.round,
+            .partitions = take.partitions,
+            .messages = take.messages,
+            .limit = std::min(take.limit, kMostNames),
+            .batch = take.batch,
+            .consumer = to_c(take.consumer),
+            .labels = to_c(take.labels.text),
+            .queue_flags = (take.unordered ? QUEEN_QUEUE_UNORDERED : 0U) |
+                           (take.keyed ? QUEEN_QUEUE_KEYED : 0U) |
+                           (take.rated ? QUEEN_QUEUE_RATED : 0U),
+            .slots = take.slots,
+            .weights_version = take.weights_version,
+            .weights = weights.data(),
+            .weight_count = weights.size()};
 }
 
 /// Sorting was measured at up to 7 microseconds for each partition in a set of 300,000.
@@ -120,17 +118,6 @@ constexpr std::size_t kSortingCost = 30;
 /// Scales the CPU budget of a call. A source that ranks has to sort its partitions.
 std::size_t budgeted(const CandidateInstance& source, std::size_t partitions) {
     return source.wants_backlog() ? kSortingCost * partitions : partitions;
-}
-
-/// The backlogs of verdicts or reseed rows, as the parallel array of abi.h.
-template <class Item>
-std::vector<queen_backlog> backlogs_of(std::span<const Item> items) {
-    std::vector<queen_backlog> backlogs;
-    backlogs.reserve(items.size());
-    for (const Item& item : items) {
-        backlogs.push_back(item.backlog ? to_c(*item.backlog) : queen_backlog{-1, 0});
-    }
-    return backlogs;
 }
 
 /// Holds a plugin's cookie during a pop and calls settle() exactly once. If the broker drops the
@@ -165,11 +152,6 @@ public:
             [&] {
                 const queen_scope scope{{to_c(key_), to_c(tenant_), to_c(name_)}, to_c(group_)};
                 const Converted<queen_verdict> converted(verdicts);
-                if (instance.wants_backlog() && instance.table().settle_v2 != nullptr) {
-                    return instance.table().settle_v2(
-                        instance.self(), &scope, cookie_, converted.data(),
-                        backlogs_of(verdicts).data(), converted.size());
-                }
                 return instance.table().settle(instance.self(), &scope, cookie_, converted.data(),
                                                converted.size());
             },
@@ -256,26 +238,12 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
     Guard& guard = instance_->guard();
     // Allocated before the call, because nothing may fail once the plugin has returned a cookie.
     auto held = std::make_unique<HeldCookie>(instance_, take.scope);
-    CheckedSink sink(guard, out, take.limit);
-    const queen_take c_take{to_c(take.scope), take.round, take.partitions, take.messages,
-                            std::min(take.limit, kMostNames)};
+    CheckedSink sink(guard, out, take);
+    const queen_take c_take = to_c_take(take);
     const queen_name_sink c_sink = sink.as_c();
     queen_selection made{};
-    std::uint64_t max_messages = 0;
     const auto call = [&] {
-        const queen_candidates& table = instance_->table();
-        const queen_pop pop = pop_of(take);
-        if (table.take_v4 != nullptr) {
-            return table.take_v4(instance_->self(), &c_take, &pop, &c_sink, &made, &max_messages);
-        }
-        if (table.take_v3 != nullptr) {
-            return table.take_v3(instance_->self(), &c_take, to_c(take.consumer), &c_sink,
-                                 &pop.counts, &made, &max_messages);
-        }
-        return table.take_v2 != nullptr
-                   ? table.take_v2(instance_->self(), &c_take, to_c(take.consumer), &c_sink, &made,
-                                   &max_messages)
-                   : table.take(instance_->self(), &c_take, &c_sink, &made);
+        return instance_->table().take(instance_->self(), &c_take, &c_sink, &made);
     };
     if (guard.run(Call::take, call, 0, budgeted(*instance_, c_take.limit)) != 0) {
         return scan(); // a failed take() transfers no cookie, so there is nothing to settle
@@ -299,7 +267,7 @@ plugin::Selection CandidateAdapter::take(const plugin::Take& take, plugin::Names
             return selection;
         }
         selection.pick = Pick::names;
-        selection.max_messages = max_messages;
+        selection.max_messages = made.max_messages;
         selection.overrides_priorities = (made.flags & QUEEN_OVERRIDES_PRIORITIES) != 0;
         selection.keeps_counts = (made.flags & QUEEN_KEEPS_COUNTS) != 0;
         break;
@@ -381,11 +349,7 @@ void CandidateAdapter::prioritized(const plugin::Queue& queue, std::string_view 
     const queen_queue c_queue = to_c(queue);
     const queen_str c_group = to_c(group);
     const auto call = [&] {
-        std::vector<queen_waiting_priority> converted;
-        converted.reserve(partitions.size());
-        for (const plugin::WaitingPriority& one : partitions) {
-            converted.push_back({to_c(one.partition), to_c(one.partition_id), one.priority, 0});
-        }
+        const Converted<queen_waiting_priority> converted(partitions);
         return instance_->table().prioritized(instance_->self(), &c_queue,
                                               group.empty() ? nullptr : &c_group, converted.data(),
                                               converted.size());
@@ -396,26 +360,13 @@ void CandidateAdapter::prioritized(const plugin::Queue& queue, std::string_view 
 void CandidateAdapter::report_running(const plugin::Scope& scope,
                                       std::span<const plugin::Running> partitions) {
     const queen_candidates& table = instance_->table();
-    if ((table.running == nullptr && table.running_v2 == nullptr) || !wants_backlog() ||
-        instance_->guard().paused()) {
+    if (table.running == nullptr || !wants_backlog() || instance_->guard().paused()) {
         return;
     }
     const queen_scope c_scope = to_c(scope);
     const auto call = [&] {
-        constexpr Nanoseconds kUnknown{-1};
-        std::vector<queen_running> converted;
-        std::vector<queen_usage> usages;
-        converted.reserve(partitions.size());
-        usages.reserve(partitions.size());
-        for (const plugin::Running& one : partitions) {
-            converted.push_back({to_c(one.partition_id), one.jobs, one.finished});
-            usages.push_back({one.duration.value_or(kUnknown).count(),
-                              one.leased_for.value_or(kUnknown).count(), one.weight, one.limit});
-        }
-        return table.running_v2 != nullptr
-                   ? table.running_v2(instance_->self(), &c_scope, converted.data(), usages.data(),
-                                      converted.size())
-                   : table.running(instance_->self(), &c_scope, converted.data(), converted.size());
+        const Converted<queen_running> converted(partitions);
+        return table.running(instance_->self(), &c_scope, converted.data(), converted.size());
     };
     instance_->guard().run(Call::running, call, 0, kSortingCost * partitions.size());
 }
@@ -474,28 +425,19 @@ void CandidateAdapter::forget(std::string_view tenant, std::string_view queue,
 }
 
 void CandidateAdapter::configured(const plugin::Queue& queue, const plugin::QueueConfig& config) {
-    const auto v2 = wants_backlog() ? instance_->table().configured_v2 : nullptr;
-    if ((v2 == nullptr && instance_->table().configured == nullptr) ||
-        instance_->guard().paused()) {
+    if (instance_->table().configured == nullptr || instance_->guard().paused()) {
         return;
     }
     const queen_queue c_queue = to_c(queue);
-    const queen_queue_config c_config{config.delay.count(), config.window.count(),
-                                      to_c(config.read_at)};
+    const queen_queue_config c_config = to_c(config);
     instance_->guard().run(Call::configured, [&] {
-        if (v2 != nullptr) {
-            return v2(instance_->self(), &c_queue, &c_config,
-                      config.priority ? &*config.priority : nullptr);
-        }
         return instance_->table().configured(instance_->self(), &c_queue, &c_config);
     });
 }
 
 bool CandidateAdapter::reseed_page(const plugin::Scope& scope, plugin::Ticket ticket,
                                    std::span<const plugin::ReseedRow> rows) {
-    const auto v2 = wants_backlog() ? instance_->table().reseed_page_v2 : nullptr;
-    if ((v2 == nullptr && instance_->table().reseed_page == nullptr) ||
-        instance_->guard().paused()) {
+    if (instance_->table().reseed_page == nullptr || instance_->guard().paused()) {
         return false;
     }
     const queen_scope c_scope = to_c(scope);
@@ -503,10 +445,6 @@ bool CandidateAdapter::reseed_page(const plugin::Scope& scope, plugin::Ticket ti
                Call::reseed_page,
                [&] {
                    const Converted<queen_reseed_row> converted(rows);
-                   if (v2 != nullptr) {
-                       return v2(instance_->self(), &c_scope, ticket, converted.data(),
-                                 backlogs_of(rows).data(), converted.size());
-                   }
                    return instance_->table().reseed_page(instance_->self(), &c_scope, ticket,
                                                          converted.data(), converted.size());
                },

@@ -21,15 +21,14 @@ inline constexpr std::uint64_t kMostNames = 256;
 
 class CandidateInstance final : public Instance {
 public:
-    static constexpr const char* kKind = QUEEN_CANDIDATES;
     static constexpr auto read = read_candidates_table;
     /// @thread main
     static std::expected<std::shared_ptr<CandidateInstance>, std::string> create(Parts parts);
     ~CandidateInstance() override { end(table_.destroy); }
 
     const queen_candidates& table() const noexcept { return table_; }
-    bool wants_backlog() const noexcept { return wants_backlog_; }
-    bool withholds() const noexcept { return withholds_; }
+    bool wants_backlog() const noexcept { return (traits_ & QUEEN_WANTS_BACKLOG) != 0; }
+    bool withholds() const noexcept { return (traits_ & QUEEN_WITHHOLDS) != 0; }
     void tick_if_due(SteadyTime now) override { run_tick(table_.tick, now); }
     void stats(plugin::Stats& out) { collect(table_.stats, out); }
 
@@ -52,8 +51,7 @@ private:
     static const queen_host_candidates kHostCandidates;
 
     const queen_candidates table_;
-    bool wants_backlog_ = false;
-    bool withholds_ = false;
+    std::uint32_t traits_ = 0;
 };
 
 /// The broker's interface to a candidate source. It copies only names and scopes, and adds two

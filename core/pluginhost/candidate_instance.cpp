@@ -20,15 +20,9 @@ const queen_host_candidates CandidateInstance::kHostCandidates{sizeof(queen_host
 std::expected<std::shared_ptr<CandidateInstance>, std::string>
 CandidateInstance::create(Parts parts) {
     auto instance = make<CandidateInstance>(std::move(parts));
-    if (instance && (*instance)->table_.wants_backlog != nullptr) {
+    if (instance && (*instance)->table_.traits != nullptr) {
         CandidateInstance& made = **instance;
-        made.unmeasured("wants_backlog",
-                        [&] { made.wants_backlog_ = made.table_.wants_backlog(made.self()) != 0; });
-    }
-    if (instance && (*instance)->table_.withholds != nullptr) {
-        CandidateInstance& made = **instance;
-        made.unmeasured("withholds",
-                        [&] { made.withholds_ = made.table_.withholds(made.self()) != 0; });
+        made.unmeasured("traits", [&] { made.traits_ = made.table_.traits(made.self()); });
     }
     // The first tick is due immediately, because only the plugin knows when it needs the next one.
     if (instance && (*instance)->table_.tick != nullptr) {

@@ -1,8 +1,9 @@
 #include "pluginhost/crash_report.hpp"
 
+#include "pluginhost/plugin_call.hpp"
+
 #include <dlfcn.h>
 #include <execinfo.h>
-#include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -10,8 +11,6 @@
 #include <atomic>
 #include <csignal>
 #include <filesystem>
-#include <mutex>
-#include <set>
 #include <span>
 #include <tuple>
 #include <utility>
@@ -30,7 +29,10 @@ std::array<FatalSignal, 5> fatal_signals{{{SIGSEGV, "SIGSEGV"},
                                           {SIGFPE, "SIGFPE"},
                                           {SIGABRT, "SIGABRT"}}};
 std::atomic<bool> reporting{false};
-thread_local const PluginCall* current_call = nullptr;
+
+constexpr std::string_view kAdvice =
+    "To start without it, remove it from `plugins` or `extra_plugins` in the configuration, and "
+    "name another source wherever `candidates` selects it.\n";
 
 /// Lets the handler run after a stack overflow. Its pages take no memory until then.
 class SignalStack {
@@ -63,9 +65,8 @@ struct LoadedLibrary {
     const link_map* map;
     const LoadedLibrary* older;
 };
-// The signal handler reads these without a lock, so what they point to is never freed.
+// The signal handler reads this without a lock, so what it points to is never freed.
 std::atomic<const LoadedLibrary*> newest_library{nullptr};
-std::atomic<const CrashRecords*> current_records{nullptr};
 
 std::string resolved(const std::string& path) {
     std::error_code ignored;
@@ -104,35 +105,14 @@ void write_line(int descriptor, std::initializer_list<std::string_view> parts) {
     std::ignore = ::write(descriptor, line.data(), size);
 }
 
-/// Writes the records whose `field` has this value. @return the advice for the operator
-std::string_view write_records(const std::string CrashRecord::*field, std::string_view value) {
-    bool written = false;
-    const CrashRecords* records = current_records;
-    for (const CrashRecord& record :
-         records != nullptr ? *records : std::span<const CrashRecord>()) {
-        const int file =
-            record.*field == value
-                ? ::open(record.file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600)
-                : -1;
-        if (file >= 0) {
-            write_line(file, {record.line});
-            written = ::close(file) == 0;
-        }
-    }
-    return written ? "It serves as arm b of a split, so the next start leaves it out.\n"
-                   : "To start without it, remove it from `plugins` or `extra_plugins` in the "
-                     "configuration, and name another source wherever `candidates` selects it.\n";
-}
-
 void write_report(std::string_view signal) {
-    if (const PluginCall* call = current_call) {
-        write_line(STDERR_FILENO, {"queend: the plugin \"", call->plugin,
-                                   "\" crashed the broker with ", signal, " in ", call->function,
-                                   "(). ", write_records(&CrashRecord::plugin, call->plugin)});
-    } else if (const std::string_view library = library_on_stack(); !library.empty()) {
+    if (const PluginCall* call = PluginCall::current()) {
         write_line(STDERR_FILENO,
-                   {"queend: a thread of the plugin library ", library, " crashed the broker with ",
-                    signal, ". ", write_records(&CrashRecord::library, library)});
+                   {"queend: the plugin \"", call->plugin(), "\" crashed the broker with ", signal,
+                    " in ", call->function(), "(). ", kAdvice});
+    } else if (const std::string_view library = library_on_stack(); !library.empty()) {
+        write_line(STDERR_FILENO, {"queend: a thread of the plugin library ", library,
+                                   " crashed the broker with ", signal, ". ", kAdvice});
     }
 }
 
@@ -152,32 +132,22 @@ void on_fatal_signal(int number, siginfo_t* info, void* /*context*/) {
 
 } // namespace
 
-PluginCall::PluginCall(std::string_view plugin_name, std::string_view function_name) noexcept
-    : plugin(plugin_name), function(function_name), outer_(std::exchange(current_call, this)) {
+void prepare_thread_for_crash() noexcept {
     if (reporting.load(std::memory_order_relaxed)) {
         thread_local const SignalStack stack;
     }
 }
 
-PluginCall::~PluginCall() {
-    current_call = outer_;
+void abort_for_hang(std::string_view plugin, std::string_view function, std::string_view time) {
+    write_line(STDERR_FILENO, {"queend: the plugin \"", plugin, "\" has hung for ", time, " in ",
+                               function, "(), so the broker ends. ", kAdvice});
+    std::abort();
 }
 
 void note_loaded_library(const std::string& path, const void* symbol) {
     auto* library = new LoadedLibrary{resolved(path), object_at(symbol), newest_library};
     while (!newest_library.compare_exchange_weak(library->older, library)) {
     }
-}
-
-CrashRecords record_crashes(CrashRecords records) {
-    static std::mutex mutex;
-    static auto* const all = new std::set<CrashRecords>;
-    for (CrashRecord& record : records) {
-        record.library = resolved(record.library);
-    }
-    const std::lock_guard lock(mutex);
-    const CrashRecords* before = current_records.exchange(&*all->insert(std::move(records)).first);
-    return before != nullptr ? *before : CrashRecords();
 }
 
 void report_plugin_crashes() {

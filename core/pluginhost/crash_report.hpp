@@ -2,38 +2,19 @@
 #pragma once
 #include <string>
 #include <string_view>
-#include <vector>
 
 namespace queen::pluginhost {
-
-/// Marks the current thread as being in a call of a plugin. May be nested.
-class PluginCall {
-public:
-    /// Both strings must outlive this object.
-    PluginCall(std::string_view plugin_name, std::string_view function_name) noexcept;
-    PluginCall(const PluginCall&) = delete;
-    PluginCall& operator=(const PluginCall&) = delete;
-    ~PluginCall();
-
-    const std::string_view plugin, function;
-
-private:
-    const PluginCall* const outer_;
-};
 
 /// Lets a report name the library if one of its own threads crashes. @param symbol any address in
 /// it
 void note_loaded_library(const std::string& path, const void* symbol);
 
-/// A line that is appended to a file if the plugin, or a thread of its library, crashes.
-struct CrashRecord {
-    std::string plugin, library, file, line;
+/// Lets a report follow a stack overflow in the calling thread.
+void prepare_thread_for_crash() noexcept;
 
-    friend auto operator<=>(const CrashRecord&, const CrashRecord&) = default;
-};
-using CrashRecords = std::vector<CrashRecord>;
-/// @return the records that these replace
-CrashRecords record_crashes(CrashRecords records);
+/// Writes a line about a call that has not returned after `time`, and aborts the process.
+[[noreturn]] void abort_for_hang(std::string_view plugin, std::string_view function,
+                                 std::string_view time);
 
 /// From now on, a fatal signal during a PluginCall or in a plugin's library writes a line to
 /// standard error. The signal then has the effect that it had before.

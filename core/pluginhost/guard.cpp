@@ -46,6 +46,8 @@ std::string_view to_string(Fault fault) noexcept {
         return "bad_request";
     case Fault::out_of_turn:
         return "out_of_turn";
+    case Fault::died:
+        return "died";
     }
     return "";
 }

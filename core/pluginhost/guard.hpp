@@ -2,8 +2,8 @@
 // and logs them with the plugin's name. After three consecutive slow calls of one function, it
 // pauses the plugin, and the broker works without the plugin until the pause ends.
 //
-// The guard is not a sandbox, because plugins are trusted code. A call that never returns blocks
-// its worker, and a crash in a plugin crashes the broker.
+// The guard runs in the plugin's own process, so it cannot contain a crash or a hang. The folder
+// `isolation` does that for candidate sources.
 //
 // A call is slow if it uses too much CPU time. Elapsed time alone is misleading: on a busy machine,
 // any call can be preempted or can wait for a lock whose holder was preempted. However, the clock
@@ -18,8 +18,8 @@
 // time. This catches calls that block, for example on the network.
 #pragma once
 #include "base/counter.hpp"
-#include "pluginhost/crash_report.hpp"
 #include "pluginhost/host_services.hpp"
+#include "pluginhost/plugin_call.hpp"
 
 #include <array>
 #include <atomic>
@@ -37,7 +37,7 @@ enum class Fault {
     error_return = 0, ///< a call returned a non-zero value
     exception,        ///< a call threw a C++ exception
     bad_answer,       ///< a value is outside its enumeration
-    bad_name,         ///< a name is empty, is over 255 bytes or contains NUL
+    bad_name,         ///< a name is empty, over 255 bytes or not UTF-8, or contains NUL
     repeated_name,    ///< one take() offered the same name twice
     too_many_names,   ///< take() offered more names than its limit
     no_names,         ///< take() returned QUEEN_PICK_NAMES but offered no names
@@ -49,8 +49,9 @@ enum class Fault {
     dropped_hint,     ///< a hint was not published because the mesh was paused
     bad_request,      ///< an invalid host call, such as one for an unknown batch
     out_of_turn,      ///< a host call before start() or after stop()
+    died,             ///< the process of an isolated source has ended
 };
-inline constexpr std::size_t kFaultKinds = 15;
+inline constexpr std::size_t kFaultKinds = 16;
 std::string_view to_string(Fault fault) noexcept;
 
 struct FaultCounts {
@@ -59,6 +60,14 @@ struct FaultCounts {
         return by_kind[static_cast<std::size_t>(fault)];
     }
     std::uint64_t total() const noexcept;
+};
+
+/// All that a guard has counted.
+struct GuardCounters {
+    FaultCounts faults;
+    bool paused = false;
+    Nanoseconds busy{0};
+    std::uint64_t reseed_pages = 0;
 };
 
 /// The measured functions of all plugin kinds. Consecutive slow calls are counted per function.
@@ -142,6 +151,7 @@ public:
     /// The elapsed time of all calls into the plugin.
     Nanoseconds busy() const noexcept { return Nanoseconds(busy_nanoseconds_.value()); }
     std::uint64_t reseed_pages() const noexcept { return reseed_pages_.value(); }
+    GuardCounters counters() const noexcept { return {counts(), paused(), busy(), reseed_pages()}; }
 
 private:
     /// @param used the CPU time of the call; nullopt if it was not measured

@@ -52,6 +52,8 @@ struct HostServices {
     /// Reports an error of the named source. The text is as the plugin wrote it.
     std::function<void(std::string_view source, const plugin::Scope&, std::string_view text)>
         scope_error = {};
+    /// Wakes one parked pop of each scope.
+    std::function<void()> wake_all = {};
 };
 
 } // namespace queen::pluginhost

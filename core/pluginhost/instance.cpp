@@ -1,6 +1,8 @@
 // The lifecycle and the host callbacks that all plugin kinds share.
 #include "pluginhost/instance.hpp"
 
+#include "base/text/text.hpp"
+
 #include <algorithm>
 #include <cstring>
 
@@ -14,6 +16,10 @@ bool sound_name(const queen_str& name) noexcept {
         return name.size == 0;
     }
     return name.size <= kMostNameBytes && from_c(name).find('\0') == std::string_view::npos;
+}
+
+bool is_partition_name(std::string_view name) noexcept {
+    return !name.empty() && sound_name(plugin::to_c(name)) && valid_utf8(name);
 }
 
 const queen_host_database Instance::kHostDatabase{sizeof(queen_host_database), 0, host_conninfo};

@@ -28,6 +28,8 @@ inline constexpr std::size_t kMostNameBytes = 255;
 /// Whether a name from a plugin is valid: it is not too long, contains no NUL, and has a non-null
 /// pointer unless it is empty. An empty name is valid.
 bool sound_name(const queen_str& name) noexcept;
+/// Whether PostgreSQL accepts a name that a source has offered.
+bool is_partition_name(std::string_view name) noexcept;
 
 /// Invariant: `self_` is valid once create() has succeeded. destroy() is called exactly once, after
 /// all other calls.
@@ -131,7 +133,7 @@ private:
 
 template <class Kind, class... More>
 std::expected<std::shared_ptr<Kind>, std::string> Instance::make(Parts parts, More... more) {
-    const auto table = Kind::read(parts.library->factory(Kind::kKind));
+    const auto table = Kind::read(parts.library->table());
     if (!table) {
         return std::unexpected(problem(parts.place, parts.name, "",
                                        parts.library->path() + " " + table.error().message));

@@ -2,6 +2,9 @@
 
 #include "base/descriptor.hpp"
 #include "pluginhost/crash_report.hpp"
+#include "pluginhost/isolation/child.hpp"
+#include "pluginhost/isolation/inspection.hpp"
+#include "pluginhost/plugin_call.hpp"
 
 #include <boost/dll/shared_library.hpp>
 #include <fcntl.h>
@@ -9,6 +12,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstddef>
 #include <cstring>
@@ -107,6 +111,23 @@ bool has_field(std::uint32_t size, Field Struct::*field) {
     return size >= static_cast<std::size_t>(end - reinterpret_cast<const char*>(&probe));
 }
 
+bool is_isolated_by_default(const Stamp& stamp) {
+    constexpr auto kTrusted = std::to_array<std::string_view>({QUEEN_TRUSTED_SOURCES});
+    return stamp.kind == QUEEN_CANDIDATES && !std::ranges::contains(kTrusted, stamp.plugin_id);
+}
+
+/// Validates the function table for the library's kind.
+Result<void> check_table(const Library& library) {
+    const auto valid = [](const auto&) {};
+    if (library.kind() == QUEEN_MESH) {
+        return read_mesh_table(library.table()).transform(valid);
+    }
+    if (library.kind() == QUEEN_TIMERS) {
+        return read_timers_table(library.table()).transform(valid);
+    }
+    return read_candidates_table(library.table()).transform(valid);
+}
+
 } // namespace
 
 Result<std::string> find_library(const std::vector<std::string>& folders, const std::string& path) {
@@ -128,13 +149,8 @@ Result<std::string> find_library(const std::vector<std::string>& folders, const 
     return fail(Errc::not_found, path + " was not found in plugin_folders (" + looked + ")");
 }
 
-const std::vector<std::string>& known_kinds() {
-    static const std::vector<std::string> kinds{QUEEN_CANDIDATES, QUEEN_MESH, QUEEN_TIMERS};
-    return kinds;
-}
-
-Result<std::shared_ptr<const Library>> Library::open(const std::string& path,
-                                                     const HostBuild& host) {
+Result<std::shared_ptr<const Library>> Library::open(const std::string& path, const HostBuild& host,
+                                                     std::optional<bool> isolate) {
     // O_NONBLOCK keeps startup from hanging if the path is a named pipe.
     Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
     if (file.get() < 0) {
@@ -142,6 +158,16 @@ Result<std::shared_ptr<const Library>> Library::open(const std::string& path,
         return refuse(error == ENOENT ? Errc::not_found : Errc::unsupported, path,
                       std::string("cannot be opened: ") + std::strerror(error));
     }
+    return open(std::move(file), path, host, isolate);
+}
+
+Result<std::shared_ptr<const Library>> Library::load(Descriptor file, const std::string& path) {
+    return open(std::move(file), path, this_build(), false);
+}
+
+Result<std::shared_ptr<const Library>> Library::open(Descriptor file, const std::string& path,
+                                                     const HostBuild& host,
+                                                     std::optional<bool> isolate) {
     const auto stamp = read_stamp(file.get());
     if (!stamp) {
         return refuse(stamp.error().code, path, stamp.error().message);
@@ -154,66 +180,71 @@ Result<std::shared_ptr<const Library>> Library::open(const std::string& path,
         return refuse(Errc::unsupported, path,
                       std::string("cannot be read: ") + std::strerror(errno));
     }
-    const FileIdentity identity{status.st_dev, status.st_ino};
-    const auto symbol = map_entry(path, file, identity, status.st_mtim);
-    if (!symbol) {
-        return fail(symbol.error());
+    if (isolate == true && stamp->kind != QUEEN_CANDIDATES) {
+        return refuse(Errc::unsupported, path,
+                      "is not a candidate source, so it cannot be isolated");
     }
     std::shared_ptr<Library> library(new Library);
     library->path_ = path;
     library->stamp_ = *stamp;
-    library->device_ = identity.device;
-    library->inode_ = identity.inode;
-    if (const auto read = library->read_entry(*symbol); !read) {
-        return refuse(read.error().code, path, read.error().message);
+    library->device_ = status.st_dev;
+    library->inode_ = status.st_ino;
+    library->modified_ = status.st_mtim;
+    const bool isolates =
+        isolation::is_enabled() && isolate.value_or(is_isolated_by_default(*stamp));
+    if (const auto read = isolates ? library->examine_in_child(file.get()) : library->map(file);
+        !read) {
+        return fail(read.error());
     }
     return library;
+}
+
+Result<void> Library::map(Descriptor& file) {
+    const PluginCall loading(stamp_.plugin_id, "load");
+    const auto symbol = map_entry(path_, file, {device_, inode_}, modified_);
+    if (!symbol) {
+        return fail(symbol.error());
+    }
+    if (const auto read = read_entry(*symbol); !read) {
+        return refuse(read.error().code, path_, read.error().message);
+    }
+    return {};
+}
+
+Result<void> Library::examine_in_child(int file) {
+    return isolation::sealed_copy(file, path_)
+        .and_then([this](Descriptor sealed) {
+            copy_ = std::move(sealed);
+            return isolation::read_options(copy_.get(), path_);
+        })
+        .transform([this](std::vector<OptionSpec> table) { options_ = std::move(table); });
 }
 
 Result<void> Library::read_entry(const void* symbol) {
     std::uint32_t size = 0;
     std::memcpy(&size, symbol, sizeof size); // read only the first field; the rest may be missing
-    if (!has_field(size, &queen_plugin_entry::get_factory)) {
+    if (!has_field(size, &queen_plugin_entry::table)) {
         return fail(Errc::corrupt, "has an entry of " + std::to_string(size) +
                                        " bytes, this broker needs " +
                                        std::to_string(sizeof(queen_plugin_entry)));
     }
     const auto& entry = *static_cast<const queen_plugin_entry*>(symbol);
-    if (entry.get_factory == nullptr) {
-        return fail(Errc::corrupt, "has an entry without get_factory");
+    if (entry.table == nullptr) {
+        return fail(Errc::corrupt, "has an entry without a function table");
     }
     auto table = read_option_table(entry.options, entry.option_count);
     if (!table) {
         return fail(table.error());
     }
     options_ = std::move(*table);
-    get_factory_ = entry.get_factory;
-    std::string known;
-    for (const std::string& kind : known_kinds()) {
-        known += (known.empty() ? "" : ", ") + kind;
-        if (factory(kind) == nullptr) {
-            continue;
-        }
-        if (!kind_.empty()) {
-            return fail(Errc::unsupported,
-                        "offers " + kind_ + " and " + kind +
-                            ", but a library must implement exactly one plugin kind");
-        }
-        kind_ = kind;
-    }
-    if (kind_.empty()) {
-        return fail(Errc::unsupported,
-                    "implements none of the supported plugin kinds (" + known + ")");
-    }
-    return {};
-}
-
-const void* Library::factory(const std::string& kind) const {
-    return get_factory_(kind.c_str());
+    table_ = entry.table;
+    return check_table(*this);
 }
 
 bool Library::same_file(const Library& other) const noexcept {
-    return device_ == other.device_ && inode_ == other.inode_;
+    return device_ == other.device_ && inode_ == other.inode_ &&
+           modified_.tv_sec == other.modified_.tv_sec &&
+           modified_.tv_nsec == other.modified_.tv_nsec;
 }
 
 namespace {
@@ -291,29 +322,7 @@ Result<queen_timers> read_timers_table(const void* factory) {
 #undef QUEEN_REQUIRED
 #undef QUEEN_UP_TO
 
-namespace {
-
-/// Validates the function table for the library's kind.
-Result<void> check_table(const Library& library) {
-    const void* factory = library.factory(library.kind());
-    const auto verdict = [](const auto& table) -> Result<void> {
-        if (!table) {
-            return fail(table.error());
-        }
-        return {};
-    };
-    if (library.kind() == QUEEN_MESH) {
-        return verdict(read_mesh_table(factory));
-    }
-    if (library.kind() == QUEEN_TIMERS) {
-        return verdict(read_timers_table(factory));
-    }
-    return verdict(read_candidates_table(factory));
-}
-
-} // namespace
-
-Inspection inspect(const std::string& path, const HostBuild& host) {
+Inspection inspect(const std::string& path, std::optional<bool> isolate) {
     Inspection found;
     found.path = path;
     {
@@ -324,17 +333,13 @@ Inspection inspect(const std::string& path, const HostBuild& host) {
             }
         }
     }
-    const auto library = Library::open(path, host);
+    const auto library = Library::open(path, this_build(), isolate);
     if (!library) {
         found.verdict = library.error().message;
         return found;
     }
     found.kinds = {(*library)->kind()};
     found.options = (*library)->options();
-    if (const auto table = check_table(**library); !table) {
-        found.verdict = path + " " + table.error().message;
-        return found;
-    }
     found.fits = true;
     found.verdict = path + " is compatible with this broker";
     return found;

@@ -6,7 +6,10 @@
 // thread-local destructors run when threads exit. A new build of a plugin is loaded alongside the
 // old one. The descriptor also stays open: the dynamic loader identifies the library by the name
 // /proc/self/fd/N, so that name must never refer to another file.
+//
+// Only child processes load the library of an isolated source. The broker keeps a copy of its file.
 #pragma once
+#include "base/descriptor.hpp"
 #include "base/result.hpp"
 #include "pluginhost/options.hpp"
 #include "pluginhost/stamp.hpp"
@@ -24,40 +27,49 @@ namespace queen::pluginhost {
 /// @errors not_found if no folder contains it; the message begins with the path
 Result<std::string> find_library(const std::vector<std::string>& folders, const std::string& path);
 
-/// The extension ids of the plugin kinds that this broker supports.
-const std::vector<std::string>& known_kinds();
-
 /// @thread main for open(); any for the rest
 class Library {
 public:
     /// Validates the file and loads it. No plugin code runs unless the ABI metadata is compatible.
     /// @errors not_found if the file does not exist. unsupported if the ABI metadata is
-    /// incompatible, or the library does not implement exactly one known kind. corrupt if the
+    /// incompatible. corrupt if the
     /// dynamic loader rejects the file, or its entry point is missing or invalid. The message
     /// begins with the path.
-    static Result<std::shared_ptr<const Library>> open(const std::string& path,
-                                                       const HostBuild& host);
+    /// @param isolate by default, a candidate source is isolated unless it is one of our own
+    static Result<std::shared_ptr<const Library>>
+    open(const std::string& path, const HostBuild& host, std::optional<bool> isolate = {});
+    /// Like open(), for a child process that has inherited the file.
+    static Result<std::shared_ptr<const Library>> load(Descriptor file, const std::string& path);
 
     const std::string& path() const noexcept { return path_; }
     const Stamp& stamp() const noexcept { return stamp_; }
     const std::vector<OptionSpec>& options() const noexcept { return options_; }
-    /// The plugin's kind, which is one of known_kinds().
-    const std::string& kind() const noexcept { return kind_; }
-    /// Returns the function table for an extension id, or nullptr if the plugin is of another kind.
-    const void* factory(const std::string& kind) const;
-    /// Whether both libraries are the same file on disk, even if their paths differ.
+    /// QUEEN_CANDIDATES, QUEEN_MESH or QUEEN_TIMERS.
+    const std::string& kind() const noexcept { return stamp_.kind; }
+    bool is_isolated() const noexcept { return static_cast<bool>(copy_); }
+    /// The function table of its kind. Null if it is isolated.
+    const void* table() const noexcept { return table_; }
+    /// The descriptor from which a child loads an isolated source.
+    int copy() const noexcept { return copy_.get(); }
+    /// Whether both libraries are the same unchanged file on disk, even if their paths differ.
     bool same_file(const Library& other) const noexcept;
 
 private:
     Library() = default;
+    static Result<std::shared_ptr<const Library>> open(Descriptor file, const std::string& path,
+                                                       const HostBuild& host,
+                                                       std::optional<bool> isolate);
+    Result<void> map(Descriptor& file);
+    Result<void> examine_in_child(int file);
     Result<void> read_entry(const void* symbol);
 
     std::string path_;
     Stamp stamp_;
     std::vector<OptionSpec> options_;
-    std::string kind_;
-    const void* (*get_factory_)(const char*) = nullptr;
+    const void* table_ = nullptr;
+    Descriptor copy_;
     std::uint64_t device_ = 0, inode_ = 0;
+    timespec modified_{};
 };
 
 /// Copies the plugin's function table, truncated or padded to the size that this broker knows.
@@ -67,8 +79,8 @@ Result<queen_candidates> read_candidates_table(const void* factory);
 Result<queen_mesh> read_mesh_table(const void* factory);     ///< likewise
 Result<queen_timers> read_timers_table(const void* factory); ///< likewise
 
-/// The data that `queenctl plugin inspect` prints. inspect() loads the file if its ABI metadata is
-/// compatible.
+/// The data that `queenctl plugin inspect` prints. inspect() opens the library if its ABI metadata
+/// is compatible.
 struct Inspection {
     std::string path;
     std::optional<Stamp> stamp; ///< nullopt if the file has no readable ABI metadata
@@ -77,6 +89,6 @@ struct Inspection {
     bool fits = false;
     std::string verdict; ///< says that the file is compatible, or why it was rejected
 };
-Inspection inspect(const std::string& path, const HostBuild& host = this_build());
+Inspection inspect(const std::string& path, std::optional<bool> isolate = {});
 
 } // namespace queen::pluginhost

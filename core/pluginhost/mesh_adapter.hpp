@@ -19,7 +19,6 @@ namespace queen::pluginhost {
 /// Invariant: stop() is called once after each successful start(), and before destroy().
 class MeshInstance final : public Instance {
 public:
-    static constexpr const char* kKind = QUEEN_MESH;
     static constexpr auto read = read_mesh_table;
     /// @thread main
     static std::expected<std::shared_ptr<MeshInstance>, std::string> create(Parts parts) {

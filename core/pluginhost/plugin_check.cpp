@@ -26,7 +26,7 @@ bool may_be(const PluginCheck& check, std::string_view kind) {
 bool names_an_option(const std::string& error, const settings::PluginSettings& plugin,
                      const settings::Settings& settings) {
     const auto path = find_library(settings.plugin_folders, plugin.path).value_or(plugin.path);
-    return std::ranges::any_of(inspect(path).options, [&](const auto& option) {
+    return std::ranges::any_of(inspect(path, plugin.isolate).options, [&](const auto& option) {
         return error.find(problem({}, plugin.name, option.name, "")) != std::string::npos;
     });
 }
@@ -49,7 +49,8 @@ std::vector<PluginCheck> check_plugins(const settings::Loaded& loaded,
         } else {
             std::error_code ignored;
             check.found = std::filesystem::exists(*path, ignored);
-            check.inspection = inspect(std::filesystem::path(*path).lexically_normal().string());
+            check.inspection =
+                inspect(std::filesystem::path(*path).lexically_normal().string(), plugin.isolate);
         }
         if (check.inspection.fits) {
             auto checked = check_options(plugin, check.inspection.options, environment, inherited);

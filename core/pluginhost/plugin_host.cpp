@@ -1,6 +1,7 @@
 #include "pluginhost/plugin_host.hpp"
 
 #include "base/assert.hpp"
+#include "pluginhost/isolation/isolated_source.hpp"
 #include "pluginhost/reseed_gate.hpp"
 #include "settings/yaml.hpp"
 
@@ -92,7 +93,7 @@ PluginHost::prepare(const settings::PluginSettings& settings,
     if (!path) {
         return refused(path.error().message);
     }
-    auto library = Library::open(*path, config_.build);
+    auto library = Library::open(*path, config_.build, settings.isolate);
     if (!library) {
         return refused(library.error().message);
     }
@@ -112,7 +113,7 @@ PluginHost::prepare(const settings::PluginSettings& settings,
 std::expected<PluginHost::Plugin, settings::Problems>
 PluginHost::create(Instance::Parts parts, std::shared_ptr<TimerStoreSlot> timer_store) const {
     const std::string kind = parts.library->kind();
-    Plugin plugin{parts.name, parts.place, {}, {}, {}, {}};
+    Plugin plugin{parts.name, parts.place, parts.library, parts.options};
     plugin.timer_store = std::move(timer_store);
     plugin.reseeds = std::make_shared<ReseedGate>(services_.reseed);
     parts.services.reseed = std::bind_front(&ReseedGate::request, plugin.reseeds);
@@ -126,7 +127,14 @@ PluginHost::create(Instance::Parts parts, std::shared_ptr<TimerStoreSlot> timer_
         return std::nullopt;
     };
     std::optional<std::string> refusal;
-    if (kind == QUEEN_MESH) {
+    if (plugin.library->is_isolated()) {
+        auto made = isolation::IsolatedSource::create(std::move(parts), config_.isolation);
+        if (made) {
+            plugin.source = plugin.isolated = std::move(*made);
+        } else {
+            refusal = std::move(made.error());
+        }
+    } else if (kind == QUEEN_MESH) {
         refusal = keep(MeshInstance::create(std::move(parts)), [&](auto made) {
             plugin.mesh = std::make_shared<MeshAdapter>(std::move(made));
         });
@@ -148,11 +156,7 @@ PluginHost::create(Instance::Parts parts, std::shared_ptr<TimerStoreSlot> timer_
 
 std::string PluginHost::clash_of(const Library& library, const std::vector<Plugin>& others) {
     for (const Plugin& other : others) {
-        if (other.instance == nullptr) {
-            continue;
-        }
-        const Library& loaded = other.instance->library();
-        if (library.kind() == QUEEN_TIMERS && loaded.kind() == QUEEN_TIMERS) {
+        if (library.kind() == QUEEN_TIMERS && other.driver) {
             return second_driver(other.name, other.place);
         }
     }
@@ -171,7 +175,7 @@ settings::Problems PluginHost::load(const std::vector<settings::PluginSettings>&
         }
         const std::lock_guard lock(mutex_);
         std::erase_if(plugins_, [&](const Plugin& plugin) { // drop an earlier rejection
-            return plugin.instance == nullptr && plugin.refused.name == settings.name;
+            return plugin.library == nullptr && plugin.refused.name == settings.name;
         });
         if (loaded) {
             plugins_.push_back(std::move(*loaded));
@@ -219,7 +223,7 @@ settings::Problems PluginHost::stage(Instance::Parts parts, std::vector<Plugin>&
     const Library& library = *parts.library;
     if (const auto old = std::ranges::find(plugins_, parts.name, &Plugin::name);
         old != plugins_.end()) {
-        const Library& loaded = old->instance->library();
+        const Library& loaded = *old->library;
         if (loaded.kind() != library.kind()) {
             return {problem(parts.place, parts.name, "",
                             "is loaded as " + loaded.kind() +
@@ -231,8 +235,9 @@ settings::Problems PluginHost::stage(Instance::Parts parts, std::vector<Plugin>&
             rebuilt.push_back({"plugins." + parts.name + ".build", loaded.stamp().plugin_version,
                                library.stamp().plugin_version + " (new file)"});
         }
-        add_edited_files(old->instance->options(), parts, rebuilt);
-        if (same_file && same_values(old->instance->options(), parts.options)) {
+        add_edited_files(old->options, parts, rebuilt);
+        if (same_file && loaded.is_isolated() == library.is_isolated() &&
+            same_values(old->options, parts.options)) {
             next.push_back(*old);
             return {};
         }
@@ -272,7 +277,7 @@ bool PluginHost::unload(std::string_view name) {
     Plugin dropped; // destroyed after the unlock, because that calls into the plugin
     const std::lock_guard lock(mutex_);
     const auto found = std::find_if(plugins_.begin(), plugins_.end(), [&](const Plugin& plugin) {
-        return plugin.instance != nullptr && plugin.name == name;
+        return plugin.library != nullptr && plugin.name == name;
     });
     if (found == plugins_.end()) {
         return false;
@@ -287,7 +292,8 @@ std::vector<NamedSource> PluginHost::sources() const {
     std::vector<NamedSource> out;
     for (const Plugin& plugin : plugins_) {
         if (plugin.source != nullptr) {
-            out.push_back({plugin.name, plugin.source});
+            out.push_back({plugin.name, plugin.source,
+                           plugin.isolated ? plugin.isolated->health() : nullptr});
         }
     }
     return out;
@@ -329,27 +335,33 @@ void PluginHost::serve_timers(std::weak_ptr<plugin::TimerHost> store) {
     timer_store_->set(std::move(store));
 }
 
-std::vector<PluginStatus> PluginHost::status() const {
-    const std::lock_guard lock(mutex_);
-    std::vector<PluginStatus> out;
-    for (const Plugin& plugin : plugins_) {
-        if (plugin.instance == nullptr) {
-            out.push_back(plugin.refused);
-            continue;
-        }
-        const Library& library = plugin.instance->library();
-        out.push_back({plugin.name,
-                       library.path(),
-                       library.stamp().plugin_id,
-                       library.stamp().plugin_version,
-                       {library.kind()},
-                       true,
-                       plugin.instance->guard().paused(),
-                       "loaded",
-                       plugin.instance->guard().counts(),
-                       plugin.instance->guard().busy(),
-                       plugin.instance->guard().reseed_pages()});
+PluginStatus PluginHost::status_of(const Plugin& plugin) {
+    if (plugin.library == nullptr) {
+        return plugin.refused;
     }
+    const Library& library = *plugin.library;
+    const GuardCounters counters =
+        plugin.isolated ? plugin.isolated->counters() : plugin.instance->guard().counters();
+    return {plugin.name,
+            library.path(),
+            library.stamp().plugin_id,
+            library.stamp().plugin_version,
+            {library.kind()},
+            true,
+            counters.paused,
+            "loaded",
+            counters.faults,
+            counters.busy,
+            counters.reseed_pages,
+            plugin.isolated ? plugin.isolated->health() : nullptr};
+}
+
+std::vector<PluginStatus> PluginHost::status() const {
+    std::unique_lock lock(mutex_);
+    const std::vector<Plugin> plugins = plugins_;
+    lock.unlock(); // an isolated source is asked
+    std::vector<PluginStatus> out;
+    std::ranges::transform(plugins, std::back_inserter(out), status_of);
     return out;
 }
 

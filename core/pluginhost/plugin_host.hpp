@@ -1,9 +1,11 @@
 // pluginhost/plugin_host.hpp - finds, validates, loads, configures and owns the plugins of one
 // broker, and reports the status of each. It does not refer to any plugin by name.
 #pragma once
+#include "model/source_health.hpp"
 #include "pluginhost/candidate_adapter.hpp"
 #include "pluginhost/guard.hpp"
 #include "pluginhost/host_services.hpp"
+#include "pluginhost/isolation/limits.hpp"
 #include "pluginhost/mesh_adapter.hpp"
 #include "pluginhost/options.hpp"
 #include "pluginhost/timers_adapter.hpp"
@@ -20,10 +22,14 @@
 namespace queen::pluginhost {
 
 class ReseedGate;
+namespace isolation {
+class IsolatedSource;
+}
 
 struct NamedSource {
     std::string name; ///< the name in the configuration
     std::shared_ptr<plugin::CandidateSource> source;
+    std::shared_ptr<const SourceHealth> health; ///< null unless it is isolated
 };
 
 struct NamedMesh {
@@ -43,6 +49,7 @@ struct PluginStatus {
     FaultCounts faults;
     Nanoseconds busy{0}; ///< spent in calls into the plugin
     std::uint64_t reseed_pages = 0;
+    std::shared_ptr<const SourceHealth> health{}; ///< null unless it is isolated
 };
 
 /// The error message for a second timer driver. `first` and `place` identify the first one.
@@ -63,6 +70,7 @@ public:
         Inherited inherited; ///< core settings that options may inherit
         GuardLimits limits;
         HostBuild build = this_build();
+        isolation::Limits isolation{};
     };
     PluginHost(Config config, HostServices services);
     PluginHost(const PluginHost&) = delete;
@@ -119,12 +127,15 @@ private:
     struct Plugin {
         std::string name;
         settings::Place place;
-        std::shared_ptr<Instance> instance;
+        std::shared_ptr<const Library> library; ///< null if the plugin was rejected
+        OptionValues options;
+        std::shared_ptr<Instance> instance = {}; ///< null for an isolated source
+        std::shared_ptr<isolation::IsolatedSource> isolated = {};
         // One of these three is set, depending on the plugin's kind.
-        std::shared_ptr<plugin::CandidateSource> source;
-        std::shared_ptr<plugin::MeshLink> mesh;
-        std::shared_ptr<plugin::TimerDriver> driver;
-        PluginStatus refused = {}; ///< the status, if there is no instance
+        std::shared_ptr<plugin::CandidateSource> source = {};
+        std::shared_ptr<plugin::MeshLink> mesh = {};
+        std::shared_ptr<plugin::TimerDriver> driver = {};
+        PluginStatus refused = {}; ///< the status, if there is no library
         std::shared_ptr<ReseedGate> reseeds = {};
         std::shared_ptr<TimerStoreSlot> timer_store = {}; ///< used by a driver
     };
@@ -140,6 +151,7 @@ private:
     void commit(std::vector<Plugin> next);
     /// Why the library cannot be loaded together with `others`; "" if it can.
     static std::string clash_of(const Library& library, const std::vector<Plugin>& others);
+    static PluginStatus status_of(const Plugin& plugin);
     std::vector<std::shared_ptr<Instance>> instances() const;
 
     const Config config_;

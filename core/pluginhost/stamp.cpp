@@ -236,17 +236,19 @@ Result<Stamp> read_stamp(int descriptor) {
     if (!section->has_value()) {
         return reject_file("is not a Queen plugin (it has no " QUEEN_STAMP_SECTION " section)");
     }
-    queen_build_stamp raw;
-    if ((*section)->sh_type != SHT_PROGBITS || (*section)->sh_size < sizeof raw ||
-        !file.read((*section)->sh_offset, &raw, sizeof raw)) {
+    // A plugin of another major version may have only these, and must still be recognized.
+    constexpr std::size_t kLeastBytes = offsetof(queen_build_stamp, kind);
+    queen_build_stamp raw{};
+    if ((*section)->sh_type != SHT_PROGBITS || (*section)->sh_size < kLeastBytes ||
+        !file.read((*section)->sh_offset, &raw, std::min((*section)->sh_size, sizeof raw))) {
         return reject_file("is damaged: its ABI metadata is truncated");
     }
     if (raw.magic != QUEEN_ABI_MAGIC) {
         return reject_file("is not a Queen plugin (its ABI metadata has the wrong magic number)");
     }
-    if (raw.size < sizeof raw) {
+    if (raw.size < kLeastBytes) {
         return reject_file("is damaged: its ABI metadata declares " + std::to_string(raw.size) +
-                           " bytes, but this broker needs " + std::to_string(sizeof raw));
+                           " bytes, but this broker needs " + std::to_string(kLeastBytes));
     }
     Stamp stamp;
     stamp.abi_major = raw.abi_major;
@@ -263,7 +265,8 @@ Result<Stamp> read_stamp(int descriptor) {
          {take(field_text(raw.platform, "the platform"), stamp.platform),
           take(field_text(raw.exact_host, "the exact host"), stamp.exact_host),
           take(field_text(raw.plugin_id, "the plugin id"), stamp.plugin_id),
-          take(field_text(raw.plugin_version, "the plugin version"), stamp.plugin_version)}) {
+          take(field_text(raw.plugin_version, "the plugin version"), stamp.plugin_version),
+          take(field_text(raw.kind, "the kind"), stamp.kind)}) {
         if (!taken) {
             return fail(taken.error());
         }
@@ -278,7 +281,8 @@ Result<void> judge(const Stamp& stamp, const HostBuild& host) {
     if (stamp.abi_major != host.abi_major) {
         return reject_file("is built for plugin ABI " +
                            version_text(stamp.abi_major, stamp.abi_minor) +
-                           ", but this broker has " + version_text(host.abi_major, host.abi_minor));
+                           ", but this broker has " + version_text(host.abi_major, host.abi_minor) +
+                           "; rebuild it with this broker's SDK");
     }
     if (stamp.abi_minor > host.abi_minor) {
         return reject_file("needs plugin ABI " + version_text(stamp.abi_major, stamp.abi_minor) +
@@ -296,6 +300,10 @@ Result<void> judge(const Stamp& stamp, const HostBuild& host) {
     if (!stamp.exact_host.empty() && stamp.exact_host != host.version) {
         return reject_file("is built for broker " + stamp.exact_host +
                            " only, but this broker is " + host.version);
+    }
+    if (stamp.kind != QUEEN_CANDIDATES && stamp.kind != QUEEN_MESH && stamp.kind != QUEEN_TIMERS) {
+        return reject_file("implements none of the supported plugin kinds (" QUEEN_CANDIDATES
+                           ", " QUEEN_MESH ", " QUEEN_TIMERS ")");
     }
     return {};
 }

@@ -18,12 +18,13 @@ namespace queen::pluginhost {
 /// The ABI metadata of a plugin, which describes how it was built.
 struct Stamp {
     std::uint16_t abi_major = 0;
-    std::uint16_t abi_minor = 0; ///< the lowest host minor version that the plugin requires
+    std::uint16_t abi_minor = 0; ///< of the headers with which it was built
     std::uint32_t build = 0;     ///< QUEEN_BUILD_*
     std::string platform;
     std::string exact_host; ///< "" for any broker of this ABI
     std::string plugin_id;
     std::string plugin_version;
+    std::string kind; ///< empty before ABI 2
 };
 
 /// The properties of this broker's build that a plugin's ABI metadata is compared with.
@@ -44,7 +45,7 @@ Result<Stamp> read_stamp(int descriptor);
 
 /// Checks that a plugin is compatible with this broker. The ABI major version, the platform and the
 /// sanitizers must be equal, and the plugin's minor version must not be newer. A plugin that is
-/// pinned to a broker version requires exactly that version.
+/// pinned to a broker version requires exactly that version. Its kind must be known.
 /// @errors unsupported; the message gives the values of both the plugin and the broker
 Result<void> judge(const Stamp& stamp, const HostBuild& host);
 

@@ -43,7 +43,6 @@ private:
 /// Locks: `mutex_` is a leaf; neither the driver nor the store is called while it is held.
 class TimersInstance final : public Instance {
 public:
-    static constexpr const char* kKind = QUEEN_TIMERS;
     static constexpr auto read = read_timers_table;
     /// @thread main
     static std::expected<std::shared_ptr<TimersInstance>, std::string>

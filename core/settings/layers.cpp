@@ -313,7 +313,7 @@ std::vector<PluginSettings> Layers::read_plugins(const std::string& list_name, c
 }
 
 PluginSettings Layers::read_plugin(const std::string& list_name, const Node& map) {
-    static const std::vector<std::string> kKeys{"name", "path", "options"};
+    static const std::vector<std::string> kKeys{"name", "path", "options", "isolate"};
     PluginSettings plugin;
     plugin.place = map.place;
     std::map<std::string_view, const Node*> seen;
@@ -332,6 +332,12 @@ PluginSettings Layers::read_plugin(const std::string& list_name, const Node& map
             }
             for (const Node& option : member.members) {
                 plugin.options.emplace_back(option.key, option_value(option));
+            }
+        } else if (member.key == "isolate") {
+            if (const auto value = parse_yaml_boolean(member.text)) {
+                plugin.isolate = *value;
+            } else {
+                complain(member.place, name, "is not a boolean; allowed: true or false");
             }
         } else if (member.key != "name" && member.key != "path") {
             const std::string near = nearest(member.key, kKeys);

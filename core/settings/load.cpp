@@ -215,6 +215,10 @@ std::vector<Effective> effective_of(const Layers& layers) {
             const bool built_in = held.built_in && plugin.place.file == held.place.file;
             const std::string place = built_in ? source : to_string(plugin.place);
             out.push_back({name + ".path", plugin.path, place, fingerprint(plugin.path)});
+            if (plugin.isolate) {
+                const std::string text = *plugin.isolate ? "true" : "false";
+                out.push_back({name + ".isolate", text, place, fingerprint(text)});
+            }
             for (const auto& [key, value] : plugin.options) {
                 out.push_back({name + ".options." + key,
                                secret_name(key)              ? "***"

@@ -17,7 +17,9 @@ constexpr std::array kPlugins{
            .fallback = "[{name: hotlist, path: hotlist.so}, {name: sqlscan, path: sqlscan.so}, "
                        "{name: timers, path: timers.so}]",
            .meaning = "Plugins to load. Each entry has a unique name, the path of the library and, "
-                      "optionally, options.",
+                      "optionally, options. A script, or a source from outside this package, runs "
+                      "in a child process. `isolate: false` runs it inside the broker, and "
+                      "`isolate: true` isolates one of ours.",
            .put = [](Settings& s, Value v) { s.plugins = std::move(v.plugins); }},
     Option{
         .name = "extra_plugins",

@@ -46,6 +46,10 @@ void write_plugins(json::Writer& out) {
     out.key("description")
         .string("Path of the shared library. A relative path is resolved against plugin_folders.")
         .end_object();
+    out.key("isolate").begin_object().key("type").string("boolean").key("description");
+    out.string("Whether a candidate source runs in a child process. The default is true for "
+               "scripts, and for sources from outside the broker's package.");
+    out.end_object();
     out.key("options").begin_object();
     out.key("type").begin_array().string("object").string("null").end_array();
     out.key("description").string("Plugin options. `queenctl plugin inspect FILE` lists them.");

@@ -162,6 +162,8 @@ struct PluginSettings {
     std::string path; ///< as written; a relative path is searched for in the plugin folders
     Place place;
     std::vector<std::pair<std::string, Value>> options; ///< in file order, including repeats
+    /// Whether a candidate source runs in a child process. By default, that depends on its id.
+    std::optional<bool> isolate{};
 };
 
 /// An entry of candidates.routes.
@@ -172,9 +174,8 @@ struct RouteSettings {
     int percent = 50;                   ///< the share of arm b
     std::chrono::nanoseconds period{0}; ///< if set, the arms take turns of this length
     Place place{};
-    std::string decide{};         ///< the metric that alone decides an experiment; may be empty
-    std::string keys{};           ///< a key or a prefix with `*`, whose wait decides; may be empty
-    std::string crashed_source{}; ///< the arm b that the broker has left out; see app::Canaries
+    std::string decide{}; ///< the metric that alone decides an experiment; may be empty
+    std::string keys{};   ///< a key or a prefix with `*`, whose wait decides; may be empty
     std::vector<WaitTarget> targets{}; ///< by which an experiment judges each customer
     bool guard = false;                ///< an experiment stops arm b if it is clearly worse
 };

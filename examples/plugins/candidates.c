@@ -143,5 +143,4 @@ static const queen_candidates table = {
     .mark = mark,
 };
 
-QUEEN_C_PLUGIN(QUEEN_CANDIDATES_MINOR, "com.example.mine", "0.1.0", options, QUEEN_CANDIDATES,
-               table)
+QUEEN_C_PLUGIN("com.example.mine", "0.1.0", options, QUEEN_CANDIDATES, table)

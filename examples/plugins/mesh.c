@@ -122,4 +122,4 @@ static const queen_mesh table = {
     .peers = peers,
 };
 
-QUEEN_C_PLUGIN(QUEEN_MESH_MINOR, "com.example.mine", "0.1.0", options, QUEEN_MESH, table)
+QUEEN_C_PLUGIN("com.example.mine", "0.1.0", options, QUEEN_MESH, table)

@@ -183,4 +183,4 @@ static const queen_timers table = {
     .tick = tick,
 };
 
-QUEEN_C_PLUGIN(QUEEN_TIMERS_MINOR, "com.example.mine", "0.1.0", options, QUEEN_TIMERS, table)
+QUEEN_C_PLUGIN("com.example.mine", "0.1.0", options, QUEEN_TIMERS, table)

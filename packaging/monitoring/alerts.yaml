@@ -320,6 +320,15 @@ groups:
           description: Run `queenctl stats refresh` and check statistics.interval.
 
       # A busy machine can cause a single slow call. Repeated ones count under the kind "paused".
+      - alert: QueenSourceFailing
+        expr: >-
+          max by (job, tenant, queue, reason) (
+            max_over_time(queen_queue_condition{reason=~"source_crashed|source_late"}[2m]))
+        labels: {severity: warning}
+        annotations:
+          summary: The candidate source of {{ $labels.queue }} has died or is late.
+          description: Its order does not apply meanwhile. Run `queenctl candidates` to see the plugin and the call.
+
       - alert: QueenPluginViolations
         expr: increase(queen_plugin_faults_total{kind!="slow_call"}[15m]) > 0
         labels: {severity: warning}

@@ -24,5 +24,4 @@ std::unique_ptr<plugin::CandidateSource> make(plugin::Host& host) {
 
 } // namespace
 
-QUEEN_PLUGIN_SINCE(6, "queen.fairshare", "1.0.0", kOptions, QUEEN_CANDIDATES,
-                   plugin::candidates<make>)
+QUEEN_PLUGIN("queen.fairshare", "1.0.0", kOptions, QUEEN_CANDIDATES, plugin::candidates<make>)

@@ -37,4 +37,4 @@ std::unique_ptr<plugin::CandidateSource> make(plugin::Host& host) {
 
 } // namespace
 
-QUEEN_PLUGIN_SINCE(4, "queen.limits", "1.0.0", kOptions, QUEEN_CANDIDATES, plugin::candidates<make>)
+QUEEN_PLUGIN("queen.limits", "1.0.0", kOptions, QUEEN_CANDIDATES, plugin::candidates<make>)

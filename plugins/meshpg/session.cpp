@@ -55,7 +55,7 @@ pg_conn* Session::by_libpq(const std::string& conninfo) {
     // override it.
     constexpr std::array<const char*, 5> kKeys{"connect_timeout", "dbname", "application_name",
                                                "client_encoding", nullptr};
-    const std::array<const char*, 5> values{"30", conninfo.c_str(), "queen-meshpg", "UTF8",
+    const std::array<const char*, 5> values{"10", conninfo.c_str(), "queen-meshpg", "UTF8",
                                             nullptr};
     return PQconnectdbParams(kKeys.data(), values.data(), 1);
 }

@@ -32,4 +32,4 @@ std::unique_ptr<plugin::CandidateSource> make(plugin::Host& host) {
 
 } // namespace
 
-QUEEN_PLUGIN_SINCE(2, "queen.ranked", "1.0.0", kOptions, QUEEN_CANDIDATES, plugin::candidates<make>)
+QUEEN_PLUGIN("queen.ranked", "1.0.0", kOptions, QUEEN_CANDIDATES, plugin::candidates<make>)

@@ -49,4 +49,4 @@ std::unique_ptr<plugin::CandidateSource> make(plugin::Host& host) {
 
 } // namespace
 
-QUEEN_PLUGIN_SINCE(8, "queen.script", "1.0.0", kOptions, QUEEN_CANDIDATES, plugin::candidates<make>)
+QUEEN_PLUGIN("queen.script", "1.0.0", kOptions, QUEEN_CANDIDATES, plugin::candidates<make>)

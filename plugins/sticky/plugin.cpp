@@ -26,4 +26,4 @@ std::unique_ptr<plugin::CandidateSource> make(plugin::Host& host) {
 
 } // namespace
 
-QUEEN_PLUGIN_SINCE(3, "queen.sticky", "1.0.0", kOptions, QUEEN_CANDIDATES, plugin::candidates<make>)
+QUEEN_PLUGIN("queen.sticky", "1.0.0", kOptions, QUEEN_CANDIDATES, plugin::candidates<make>)

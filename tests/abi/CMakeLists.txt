@@ -14,14 +14,14 @@ foreach(name good good_missed bad_missed good_short_table good_larger_table bad_
         bad_older_major bad_minor bad_platform bad_sanitizer bad_exact_host bad_no_id bad_symbol
         bad_entry_size bad_factory bad_kind bad_table_size bad_null_take bad_null_settle
         second_version bad_options bad_create bad_create_silent bad_returns bad_settle bad_slow
-        bad_names bad_pick bad_no_names bad_tick bad_dependency bad_two_kinds mesh_good
+        bad_names bad_pick bad_no_names bad_tick bad_dependency mesh_good
         mesh_short_table mesh_bad_table_size mesh_bad_null_publish mesh_bad_start mesh_bad_returns
         mesh_bad_slow mesh_bad_hints mesh_bad_figures timers_good timers_second timers_short_table
         timers_bad_table_size timers_bad_null_tick timers_bad_returns timers_bad_slow
         timers_bad_requests timers_bad_greedy)
   add_fixture(${name} ${name}.c)
 endforeach()
-foreach(name good_options good_cookies bad_throws bad_create_throws bad_leaks_exception
+foreach(name good_options good_cookies moody bad_throws bad_create_throws bad_leaks_exception
         mesh_throws mesh_leaks_exception mesh_leaks_start timers_throws timers_leaks_exception)
   add_fixture(${name} ${name}.cpp)
 endforeach()
@@ -38,10 +38,15 @@ set_target_properties(fixture_bad_dependency PROPERTIES SKIP_BUILD_RPATH ON)
 
 queen_test(plugin_abi_test
   LABELS plugin
-  SOURCES refusal_test.cpp fault_test.cpp option_places_test.cpp released_source_test.cpp
+  SOURCES refusal_test.cpp fault_test.cpp option_places_test.cpp
     $<TARGET_OBJECTS:queen_adapter_tests>
   DEPENDS queen::pluginhost)
 add_dependencies(plugin_abi_test ${QUEEN_FIXTURES} sqlscan)
+
+queen_test(plugin_isolation_test WHOLE LABELS plugin SOURCES isolation_test.cpp DEPENDS queen::pluginhost)
+# It has a main() of its own, which also serves as the child process.
+set_property(TARGET plugin_isolation_test PROPERTY LINK_LIBRARIES queen_warnings queen::pluginhost queen_test_paths GTest::gmock)
+add_dependencies(plugin_isolation_test ${QUEEN_FIXTURES} hotlist sqlscan ranked fairshare limits sticky timers mesh script)
 
 # Tests of the adapters; their objects are linked with broken copies as well.
 add_library(queen_adapter_tests OBJECT mesh_fault_test.cpp timers_fault_test.cpp)
@@ -87,28 +92,10 @@ broken_adapter(any_batch_will_do timers_adapter.cpp
   "if (segment >= all || named[segment]) {" "if (false) {"
   TimersFault.WhatMakesNoSenseIsRefusedAndCounted)
 
-# Compatibility with ABI 1.1. The archive holds its headers exactly as released, and vendor/ holds a
-# project written for them; do not update either. tests/conformance runs these binaries in today's
-# host, and the vendor tests below compile the same sources against today's headers.
-set(released "${CMAKE_CURRENT_BINARY_DIR}/headers-1.1")
-file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/headers-1.1.tar.gz" DESTINATION "${released}")
-add_fixture(released_recent "vendor/recent.cpp;vendor/plugin.cpp")
-add_fixture(released_murmur "vendor/murmur.cpp;vendor/murmur_plugin.cpp")
-add_fixture(released_beat "vendor/beat.cpp;vendor/beat_plugin.cpp")
-foreach(name recent murmur beat)
-  # Replacing the link libraries takes today's headers off the include path.
-  set_target_properties(fixture_released_${name} PROPERTIES
-    LINK_LIBRARIES queen_warnings INCLUDE_DIRECTORIES "${released}")
-endforeach()
-
-# Compatibility with ABI 1.2 to 1.7: the default project of `queenctl plugin new`, built with the released headers.
-foreach(minor 2 3 4 5 6 7)
-  set(released "${CMAKE_CURRENT_BINARY_DIR}/headers-1.${minor}")
-  file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/headers-1.${minor}.tar.gz" DESTINATION "${released}")
-  add_fixture(released_ranking_${minor} "${PROJECT_SOURCE_DIR}/examples/plugins/candidates.cpp")
-  set_target_properties(fixture_released_ranking_${minor} PROPERTIES
-    LINK_LIBRARIES queen_warnings INCLUDE_DIRECTORIES "${released}")
-endforeach()
+# vendor/ holds a project that was written with the C++ classes of ABI 1. Its sources stay as they are.
+add_fixture(vendor_recent "vendor/recent.cpp;vendor/plugin.cpp")
+add_fixture(vendor_murmur "vendor/murmur.cpp;vendor/murmur_plugin.cpp")
+add_fixture(vendor_beat "vendor/beat.cpp;vendor/beat_plugin.cpp")
 
 # A vendor's view: install the package into the build tree, build an outside project against it, run
 # its tests, load its plugin. With the tree's compiler, and with clang when the tree's is g++: nothing

@@ -1,3 +1,3 @@
-/* Its entry ends before get_factory. */
+/* Its entry ends before its table. */
 #define FIXTURE_ENTRY_SIZE 8
 #include "fixture.h"

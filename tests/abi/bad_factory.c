@@ -1,3 +1,3 @@
-/* Its entry has no get_factory. */
-#define FIXTURE_GET_FACTORY NULL
+/* Its entry has no table. */
+#define FIXTURE_TABLE_IN_ENTRY NULL
 #include "fixture.h"

@@ -1,14 +1,11 @@
 /* tests/abi/fixture.h - a candidate source that does nothing wrong, in plain C11. Each bad_*.c
  * defines the one thing it does wrong and includes this file. It remembers no names: take() offers
  * the two partitions "p1" and "p2" in round 0 and asks for a scan after that. */
-#ifndef FIXTURE_MINOR
-#define FIXTURE_MINOR QUEEN_CANDIDATES_MINOR
-#endif
-#include "fixture_common.h"
-
 #ifndef FIXTURE_EXTENSION
 #define FIXTURE_EXTENSION QUEEN_CANDIDATES
 #endif
+#include "fixture_common.h"
+
 #ifndef FIXTURE_TABLE_SIZE
 #define FIXTURE_TABLE_SIZE sizeof(queen_candidates)
 #endif

@@ -42,8 +42,8 @@
 #ifndef FIXTURE_ENTRY_SIZE
 #define FIXTURE_ENTRY_SIZE sizeof(queen_plugin_entry)
 #endif
-#ifndef FIXTURE_GET_FACTORY
-#define FIXTURE_GET_FACTORY fixture_factory
+#ifndef FIXTURE_TABLE_IN_ENTRY
+#define FIXTURE_TABLE_IN_ENTRY (&fixture_table)
 #endif
 #ifndef FIXTURE_OPTION_COUNT
 #define FIXTURE_OPTION_COUNT 0
@@ -85,6 +85,7 @@ __attribute__((section(QUEEN_STAMP_SECTION))) const queen_build_stamp queen_plug
     FIXTURE_EXACT_HOST,
     FIXTURE_ID,
     FIXTURE_VERSION,
+    FIXTURE_EXTENSION,
 };
 
 __attribute__((constructor)) static void fixture_is_mapped(void) {

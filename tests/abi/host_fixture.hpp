@@ -61,6 +61,7 @@ protected:
         };
         services.reseed = [this](std::string_view source, const plugin::Scope& scope,
                                  plugin::Ticket ticket, Nanoseconds window) {
+            const std::lock_guard lock(mutex_);
             reseeds_.push_back({std::string(source), std::string(scope.queue.key),
                                 std::string(scope.group), ticket, window});
         };

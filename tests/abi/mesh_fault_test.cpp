@@ -263,16 +263,5 @@ TEST_F(MeshFault, TablesThatAreNotWholeAreRefused) {
     EXPECT_TRUE(inspect(fixture_path("mesh_good")).fits);
 }
 
-TEST_F(MeshFault, ALibraryOfTwoKindsIsRefused) {
-    EXPECT_EQ(refusal_of("bad_two_kinds"), "offers queen.candidates/1 and queen.mesh/1, but a "
-                                           "library must implement exactly one plugin kind");
-}
-
-TEST_F(MeshFault, AnOlderBrokerRefusesItsMinor) {
-    config_.build.abi_minor = 0;
-    EXPECT_EQ(refusal_of("mesh_throws"), "needs plugin ABI 1.1 or newer, but this broker has 1.0");
-    EXPECT_NE(load("good_cookies"), nullptr) << "a source made by entry.hpp needs no more than 1.0";
-}
-
 } // namespace
 } // namespace queen::pluginhost

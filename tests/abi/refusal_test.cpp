@@ -100,18 +100,21 @@ TEST_F(Refusal, AStampShorterThanItsLayout) {
 }
 
 TEST_F(Refusal, ANewerMajor) {
-    EXPECT_EQ(refusal_of("bad_major"), "is built for plugin ABI 2.0, but this broker has 1.8");
+    EXPECT_EQ(
+        refusal_of("bad_major"),
+        "is built for plugin ABI 3.0, but this broker has 2.0; rebuild it with this broker's SDK");
     EXPECT_FALSE(ran());
 }
 
 TEST_F(Refusal, AnOlderMajor) {
-    EXPECT_EQ(refusal_of("bad_older_major"),
-              "is built for plugin ABI 0.0, but this broker has 1.8");
+    EXPECT_EQ(
+        refusal_of("bad_older_major"),
+        "is built for plugin ABI 1.0, but this broker has 2.0; rebuild it with this broker's SDK");
     EXPECT_FALSE(ran());
 }
 
 TEST_F(Refusal, ANewerMinor) {
-    EXPECT_EQ(refusal_of("bad_minor"), "needs plugin ABI 1.17 or newer, but this broker has 1.8");
+    EXPECT_EQ(refusal_of("bad_minor"), "needs plugin ABI 2.9 or newer, but this broker has 2.0");
     EXPECT_FALSE(ran());
 }
 
@@ -240,7 +243,7 @@ TEST_F(Refusal, AnEntryThatEndsEarly) {
 }
 
 TEST_F(Refusal, AnEntryWithoutAFactory) {
-    EXPECT_EQ(refusal_of("bad_factory"), "has an entry without get_factory");
+    EXPECT_EQ(refusal_of("bad_factory"), "has an entry without a function table");
 }
 
 TEST_F(Refusal, AKindNobodyKnows) {
@@ -332,7 +335,7 @@ TEST_F(Refusal, TheRestIsLoadedAndTheStateIsVisible) {
     ASSERT_EQ(status.size(), 3u);
     EXPECT_FALSE(status[0].loaded);
     EXPECT_EQ(status[0].path, fixture_path("bad_major"));
-    EXPECT_NE(status[0].verdict.find("is built for plugin ABI 2.0, but this broker has 1.8"),
+    EXPECT_NE(status[0].verdict.find("is built for plugin ABI 3.0, but this broker has 2.0"),
               std::string::npos);
     EXPECT_TRUE(status[1].loaded);
     EXPECT_EQ(status[1].id, "test.fixture");
@@ -470,8 +473,9 @@ TEST_F(Refusal, InspectTellsWhatAFileIs) {
     EXPECT_FALSE(newer.fits);
     ASSERT_TRUE(newer.stamp.has_value()) << "its stamp is readable, though it does not fit";
     EXPECT_EQ(newer.stamp->abi_major, QUEEN_ABI_MAJOR + 1);
-    EXPECT_EQ(newer.verdict,
-              fixture_path("bad_major") + " is built for plugin ABI 2.0, but this broker has 1.8");
+    const std::string complaint =
+        " is built for plugin ABI 3.0, but this broker has 2.0; rebuild it with this broker's SDK";
+    EXPECT_EQ(newer.verdict, fixture_path("bad_major") + complaint);
 
     const Inspection none = inspect("/nowhere/acme.so");
     EXPECT_FALSE(none.fits);

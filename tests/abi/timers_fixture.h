@@ -4,13 +4,13 @@
 #ifndef FIXTURE_ID
 #define FIXTURE_ID "test.timers"
 #endif
+#ifndef FIXTURE_EXTENSION
+#define FIXTURE_EXTENSION QUEEN_TIMERS
+#endif
 #include "fixture_common.h"
 
 #include <stdatomic.h>
 
-#ifndef FIXTURE_EXTENSION
-#define FIXTURE_EXTENSION QUEEN_TIMERS
-#endif
 #ifndef FIXTURE_TABLE_SIZE
 #define FIXTURE_TABLE_SIZE sizeof(queen_timers)
 #endif

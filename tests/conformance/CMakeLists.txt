@@ -18,9 +18,7 @@ foreach(recipe ageing deadlines largest-first regions)
   conformance(script_${recipe} script --options "file: '${PROJECT_SOURCE_DIR}/examples/scripts/${recipe}.lua'")
 endforeach()
 conformance(mesh_secret mesh --options "secret: a secret that is long enough")
-foreach(fixture plain_c plain_c_mesh plain_c_timers released_recent released_murmur released_beat
-        released_ranking_2 released_ranking_3 released_ranking_4 released_ranking_5 released_ranking_6
-        released_ranking_7)
+foreach(fixture plain_c plain_c_mesh plain_c_timers vendor_recent vendor_murmur vendor_beat)
   conformance(${fixture} fixture_${fixture})
 endforeach()
 

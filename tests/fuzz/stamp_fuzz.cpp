@@ -50,7 +50,7 @@ std::vector<std::string> examples() {
                           .sh_offset = offsetof(Plugin, stamp),
                           .sh_size = sizeof(queen_build_stamp)},
         .stamp = {QUEEN_ABI_MAGIC, sizeof(queen_build_stamp), QUEEN_ABI_MAJOR, QUEEN_ABI_MINOR, 0,
-                  QUEEN_PLATFORM, "", "example", "1.0"},
+                  QUEEN_PLATFORM, "", "example", "1.0", QUEEN_CANDIDATES},
         .names = {"\0" QUEEN_STAMP_SECTION}};
     const std::string bytes(reinterpret_cast<const char*>(&plugin), sizeof plugin);
     QUEEN_ASSERT(read_stamp(bytes).has_value(), "the example is valid");

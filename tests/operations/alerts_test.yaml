@@ -260,6 +260,8 @@ tests:
         values: 1x20
       - series: queen_queue_condition{job="queen", instance="a", queue="orders", reason="code_error", task="order"}
         values: 1x10
+      - series: queen_queue_condition{job="queen", instance="a", queue="orders", reason="source_crashed"}
+        values: 1x10
       - series: queen_task_failing{job="queen", instance="a", queue="mail", task="invoice"}
         values: 1x20
       - series: queen_group_lag_seconds{job="queen", instance="a", queue="mail", group="__QUEUE_MODE__"}
@@ -274,6 +276,13 @@ tests:
               description: >-
                 Deploy a worker that has the task, or give a renamed task an alias.
                 Run `queenctl workers list` to see the workers.
+      - eval_time: 1m
+        alertname: QueenSourceFailing
+        exp_alerts:
+          - exp_labels: {job: queen, queue: orders, reason: source_crashed, severity: warning}
+            exp_annotations:
+              summary: The candidate source of orders has died or is late.
+              description: Its order does not apply meanwhile. Run `queenctl candidates` to see the plugin and the call.
       - eval_time: 1m
         alertname: QueenTaskNeedsCorrection
         exp_alerts:

@@ -87,6 +87,23 @@ TEST(ExperimentSamples, LeaveOutTheStartOfAPeriodAndTheFirstAndCurrentPairs) {
     EXPECT_EQ(simulation.analysis().verdict.text, "not enough data: 2 of at least 8 pairs");
 }
 
+TEST(ExperimentSamples, LeaveOutAndCountThePairsWithADeadArm) {
+    Simulation simulation;
+    const auto healthy = [&](std::size_t) { simulation.record("g", work(100)); };
+    simulation.run(2, healthy);
+    simulation.run(3, [&](std::size_t arm) {
+        simulation.record("g", work(arm == 0 ? 1e6 : 1));
+        simulation.experiment.leave_out(simulation.now);
+    });
+    simulation.run(2, healthy);
+    const Experiment::Results results = simulation.experiment.results(simulation.now);
+    const auto& throughput = results.groups.at(0).samples[0];
+    EXPECT_EQ(results.left_out_pairs, 3);
+    EXPECT_EQ(throughput.size(), 3U);
+    EXPECT_DOUBLE_EQ(throughput.mean(0), 5);
+    EXPECT_DOUBLE_EQ(throughput.mean(1), 5);
+}
+
 // The traffic has a daily cycle, a random walk and rare bursts. One group is draining a backlog.
 // The reader checks after every pair, and believes the first winner.
 TEST(ExperimentVerdicts, TheSameSourceInBothArmsRarelyWins) {

@@ -1,16 +1,29 @@
 """Vendors' plugins in a real broker: one that chooses workers, and one that is faulty."""
 import json
 import os
-import shutil
 import signal
+from contextlib import suppress
+from pathlib import Path
 
 from harness.scenario import Scenario, steps
 from support.waiting import eventually
 
 
+def is_source_process(pid: int) -> bool:
+    with suppress(OSError):
+        return b"--plugin-process" in Path(f"/proc/{pid}/cmdline").read_bytes()
+    return False
+
+
+def source_processes(broker: int) -> list[int]:
+    children = " ".join(each.read_text() for each in Path(f"/proc/{broker}/task").glob("*/children"))
+    return list(filter(is_source_process, map(int, children.split())))
+
+
 class Plugins(Scenario):
-    def load(self, variable, **options):
+    def load(self, variable, isolate=None, **options):
         plugins = [{"name": "vendor", "path": os.environ[variable], "options": options}]
+        plugins[0] |= {} if isolate is None else {"isolate": isolate}
         self.broker = self.second_broker(f"plugins: {json.dumps(plugins)}\ncandidates: {{default: vendor}}")
         self.create_queue(keyed=True)
 
@@ -23,40 +36,63 @@ class Plugins(Scenario):
         conditions = self.broker.call(f"resources/queues/{self.escaped_queue}/conditions")["conditions"]
         return [each["message"] for each in conditions if each["reason"] == reason]
 
-    def load_canary(self, **options):
-        """Returns the path of its library, which is a copy."""
-        library = shutil.copy(os.environ["QUEEN_UNFAIR_PLUGIN"], self.broker.folder)
-        plugins = [{"name": "hotlist", "path": "hotlist.so"}, {"name": "vendor", "path": library, "options": options}]
-        routes = [{"queue": "*", "split": {"a": "hotlist", "b": "vendor", "percent": 100}}]
+    def load_split(self, split, **options):
+        plugins = [{"name": "vendor", "path": os.environ["QUEEN_UNFAIR_PLUGIN"], "options": options},
+                   {"name": "hotlist", "path": "hotlist.so"}]
+        routes = [{"queue": "*", "split": {"a": "hotlist", "b": "vendor", **split}}]
         self.broker = self.second_broker(
             f"plugins: {json.dumps(plugins)}\ncandidates: {{routes: {json.dumps(routes)}}}")
         self.create_queue(keyed=True)
-        return library
 
-    def start_without_the_canary(self):
-        self.broker.start()
-        self.assertIn("is left out because it crashed the broker", self.broker.log())
+    def deliver(self):
+        self.broker.enqueue(self.queue, steps([1]))
         self.assertTrue(self.broker.take(self.queue))
-        self.assertIn("The source is vendor.", self.messages_of("source_crashed")[0])
 
-    def test_a_crashed_canary_is_left_out_until_a_reload_or_a_new_file(self):
-        library = self.load_canary(crash=True)
-        self.crash()
-        self.start_without_the_canary()
-        self.assertIn("plugins.vendor", self.broker.ctl("reload").stdout)
-        self.crash()
-        self.start_without_the_canary()
-        self.broker.stop()
-        with open(library, "ab") as file:
-            file.write(b"a new build")
-        self.broker.start()
-        self.crash()
+    def vendor(self):
+        return next(each for each in self.broker.call("system/candidates")["sources"] if each["name"] == "vendor")
+
+    def test_a_source_that_crashes_fails_no_request_and_is_reported_everywhere(self):
+        self.load("QUEEN_UNFAIR_PLUGIN", crash=True)
+        [message] = eventually(lambda: self.deliver() or self.messages_of("source_crashed"))
+        failure = r"crashed with SIGABRT in \w+\(\)"
+        self.assertRegex(message, f"The source is vendor.*{failure}")
+        self.assertRegex(self.broker.log(), f"vendor.*{failure}")
+        self.assertRegex(self.broker.ctl("candidates").stdout, f"last failure of vendor: it {failure}")
+
+    def test_the_other_arm_serves_while_a_canary_is_late(self):
+        self.load_split({"percent": 100})
+        [child] = source_processes(self.broker.process.pid)
+        os.kill(child, signal.SIGSTOP)
+        self.assertIn("was late", eventually(lambda: self.deliver() or self.messages_of("source_late"))[0])
+        arm_a = self.broker.call("system/candidates")["routes"][0]["split"][0]
+        self.assertGreater(arm_a["cost"]["messages"], 0)
+        eventually(lambda: self.deliver() or "hung for 5s" in self.vendor()["lastFailure"])
+
+    def test_the_guard_stops_an_arm_that_dies_three_times(self):
+        self.load_split({"period": "300ms", "guard": True, "targets": ["p95=100ms"]}, crash=True)
+
+        def stopped():
+            self.deliver()
+            experiment = self.broker.call("system/candidates")["routes"][0]["experiment"]
+            return experiment["stopped"] and experiment
+
+        experiment = eventually(stopped)
+        self.assertEqual(experiment["verdict"], "the guard has stopped vendor: its process has died three times")
+        self.assertGreater(experiment["leftOutPairs"], 0)
+        self.assertGreaterEqual(self.vendor()["faults"]["died"], 3)
+
+    def test_the_child_dies_with_the_broker_even_if_it_is_stopped(self):
+        self.load("QUEEN_UNFAIR_PLUGIN")
+        [child] = source_processes(self.broker.process.pid)
+        os.kill(child, signal.SIGSTOP)
+        self.broker.kill()
+        eventually(lambda: not is_source_process(child))
 
     def test_a_crash_in_a_thread_of_the_plugin_names_its_library(self):
-        library = self.load_canary(crash=True, in_thread=True)
+        self.load("QUEEN_UNFAIR_PLUGIN", isolate=False, crash=True, in_thread=True)
         self.crash()
-        self.assertIn(f"a thread of the plugin library {library} crashed the broker with SIGABRT", self.broker.log())
-        self.start_without_the_canary()
+        self.assertRegex(self.broker.log(),
+                         "a thread of the plugin library .*unfair.so crashed the broker with SIGABRT")
 
     def test_jobs_run_on_the_workers_with_their_label(self):
         self.load("QUEEN_REGIONS_PLUGIN", wait="5m")
@@ -81,12 +117,10 @@ class Plugins(Scenario):
             self.events.wait("start", n=n)
 
     def test_a_crash_names_the_plugin_and_the_call(self):
-        self.load("QUEEN_UNFAIR_PLUGIN", crash=True)
+        self.load("QUEEN_UNFAIR_PLUGIN", isolate=False, crash=True)
         self.crash()
         self.assertIn('the plugin "vendor" crashed the broker with SIGABRT in reseed_page(). To start without it',
                       (self.broker.folder / "log").read_text())
-        self.broker.start()  # it is not a canary, so no other source can take its place
-        self.crash()
 
     def test_a_paused_source_is_a_condition(self):
         self.load("QUEEN_UNFAIR_PLUGIN", slow=True)

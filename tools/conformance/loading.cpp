@@ -16,8 +16,9 @@ Host load_plugin(const Target& target, pluginhost::HostServices services) {
                      "the plugin needs PostgreSQL; name a scratch database with --database");
         return conninfo;
     };
-    settings::PluginSettings plugin{.name = target.library.stamp->plugin_id,
-                                    .path = target.library.path};
+    // A simulation has its own clock, and already runs in a process of its own.
+    settings::PluginSettings plugin{
+        .name = target.library.stamp->plugin_id, .path = target.library.path, .isolate = false};
     for (const auto& [name, text] : target.options) {
         plugin.options.push_back({name, {text}});
     }

@@ -49,6 +49,19 @@ std::int64_t QueueRules::weight_of(std::string_view key) const {
     return 1;
 }
 
+KeyWeights QueueRules::key_weights() const {
+    std::vector<KeyWeights::Rule> rules;
+    for (const auto* layer : {&operator_weights, &weights}) {
+        for (const auto& [key, weight] : *layer) {
+            const bool is_prefix = key.ends_with('*');
+            rules.push_back({layer == &weights, is_prefix,
+                             key.substr(0, key.size() - (is_prefix ? 1 : 0)),
+                             static_cast<std::int32_t>(weight)});
+        }
+    }
+    return KeyWeights(std::move(rules));
+}
+
 Limiter::Limiter(Limit limit) : limit_(limit) {
     limit_.sliding = limit.sliding && limit.rate.count > 0;
     if (const Nanoseconds gap = limit.rate.gap(); gap > 0s) {

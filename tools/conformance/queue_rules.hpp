@@ -1,5 +1,7 @@
 // The options of a queue that decide when its jobs start. docs/api/limits.md explains them.
 #pragma once
+#include "model/key_weights.hpp"
+
 #include <queen/plugin/types.hpp>
 
 #include <map>
@@ -57,6 +59,7 @@ struct QueueRules {
     bool limited() const { return limit.any() || per_key.any() || !overrides.empty(); }
     Limit limit_of(std::string_view key) const;
     std::int64_t weight_of(std::string_view key) const;
+    KeyWeights key_weights() const;
 };
 
 /// Counts the jobs under one limit.

@@ -233,7 +233,7 @@ std::vector<SimulatedBroker::Job> SimulatedBroker::pop_offered(std::string_view 
     if (rules.keyed && wants_backlog_) {
         take.keys = this;
         take.slots = static_cast<std::uint64_t>(slots_);
-        take.weights_version = rules.weights.size() + rules.operator_weights.size();
+        take.weights_version = weights_.version();
     }
     for (; take.round < kRounds; ++take.round) {
         take.limit = take.round > 0

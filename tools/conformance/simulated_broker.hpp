@@ -45,9 +45,7 @@ public:
 private:
     using Timed = std::pair<SteadyTime, std::uint32_t>;
 
-    std::uint32_t weight_of(std::string_view key) const override {
-        return static_cast<std::uint32_t>(queue_.rules().weight_of(key));
-    }
+    std::span<const queen_weight> weights() const override { return weights_.table(); }
     /// Every ack reaches this broker, so the source's counts are already exact.
     void recount(const Uuid& /*partition_id*/) override {}
 
@@ -80,6 +78,7 @@ private:
     Host host_;
     std::shared_ptr<plugin::CandidateSource> source_;
     const bool withholds_, wants_backlog_;
+    const KeyWeights weights_ = queue_.rules().key_weights();
     const std::int64_t slots_;
 };
 

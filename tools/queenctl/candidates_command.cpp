@@ -90,6 +90,9 @@ std::string state_of(json::Value source) {
     if (source["loaded"].boolean() != true) {
         return to_plain(source["verdict"]);
     }
+    if (const auto process = source["process"].string(); process == "late" || process == "dead") {
+        return std::string(process);
+    }
     return source["paused"].boolean() == true ? "paused" : "loaded";
 }
 
@@ -131,6 +134,15 @@ std::string describe_split(json::Value route) {
         return to_plain(arm["source"]) + " " + to_plain(arm["percent"]) + "%";
     };
     return share(a) + ", " + share(b) + " (canary)";
+}
+
+void print_failures(std::ostream& out, json::Value sources) {
+    for (std::size_t i = 0; i < sources.size(); ++i) {
+        if (const auto failure = sources.at(i)["lastFailure"].string(); !failure.empty()) {
+            out << "\nThe last failure of " << printable(to_plain(sources.at(i)["name"])) << ": it "
+                << printable(failure) << ".\n";
+        }
+    }
 }
 
 void print_routes(std::ostream& out, json::Value root) {
@@ -276,6 +288,10 @@ void print_experiment(std::ostream& out, json::Value route) {
     if (experiment["customersTruncated"].boolean() == true) {
         out << "Some customers are not judged, because the experiment has too many.\n";
     }
+    if (experiment["leftOutPairs"].integer().value_or(0) > 0) {
+        out << "Pairs of periods that are left out because an arm was dead: "
+            << text(experiment["leftOutPairs"]) << ".\n";
+    }
     if (experiment["stopped"].is(json::Kind::object)) {
         out << "Arm A has served alone since " << text(experiment["stopped"]["at"])
             << ". To try again, load the corrected plugin under another name.\n";
@@ -327,6 +343,10 @@ void print(std::ostream& out, json::Value root, const std::optional<Look>& befor
     add(
         "version", [](json::Value source) { return to_plain(source["version"]); }, none);
     add("state", state_of, none);
+    const auto is_isolated = [](json::Value source) {
+        return source["process"].string().empty() ? "no" : "yes";
+    };
+    add("isolated", is_isolated, none);
     add(
         "faults", [](json::Value source) { return faults_of(source["faults"]); }, none);
     add(
@@ -337,6 +357,7 @@ void print(std::ostream& out, json::Value root, const std::optional<Look>& befor
             [&](json::Value source) { return rate(before, now, to_plain(source["name"]), name); });
     }
     table.print(out);
+    print_failures(out, sources);
     print_routes(out << "\n", root);
     print_costs(out << "\n", root);
     for (std::size_t i = 0; i < root["routes"].size(); ++i) {

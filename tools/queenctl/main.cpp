@@ -1,4 +1,5 @@
 // queenctl - the operator's command line over HTTP, and checks of settings and plugins.
+#include "pluginhost/isolation/child.hpp"
 #include "queenctl/queenctl.hpp"
 
 #include <Poco/Event.h>
@@ -25,6 +26,7 @@ std::size_t terminal_columns() {
 } // namespace
 
 int main(int argc, char** argv) {
+    queen::pluginhost::isolation::enable(argc, argv);
     std::signal(SIGPIPE,
                 SIG_IGN); // `queenctl ... | head`: a failed write is noticed where it matters
     std::ios::sync_with_stdio(false);

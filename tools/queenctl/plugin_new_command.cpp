@@ -68,7 +68,7 @@ set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Unoptimized plugins can exceed
 project(@NAME@ VERSION 1.0.0 LANGUAGES @LANGUAGE@)
 
 # To use an SDK in another place, pass -DCMAKE_PREFIX_PATH=PREFIX.
-find_package(queen-plugin 1.3 REQUIRED HINTS [==[@PREFIX@]==])
+find_package(queen-plugin 2 REQUIRED HINTS [==[@PREFIX@]==])
 queen_add_plugin(@NAME@ @SOURCE@)
 target_compile_options(@NAME@ PRIVATE -Wall -Wextra)
 install(TARGETS @NAME@ LIBRARY DESTINATION lib/queen/plugins)

@@ -13,6 +13,9 @@ export interface Plugin {
   loaded: boolean;
   paused: boolean;
   verdict: string;
+  /** The state of an isolated source's process. */
+  process?: 'running' | 'late' | 'dead' | null;
+  lastFailure?: string | null;
   /** Contract violations by kind. */
   faults: Record<string, number>;
 }

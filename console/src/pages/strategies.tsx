@@ -99,14 +99,22 @@ function Routing() {
   );
 }
 
-function pluginState({ loaded, paused, verdict }: Plugin) {
+function pluginState({ loaded, paused, verdict, process }: Plugin) {
   if (!loaded) return <Badge tone="bad">{verdict}</Badge>;
+  if (process === 'dead') return <Badge tone="bad">Restarting</Badge>;
+  if (process === 'late') return <Badge tone="warn">Late</Badge>;
   return paused ? <Badge tone="warn">Paused</Badge> : <Badge tone="good">Running</Badge>;
+}
+
+function processOf({ process, lastFailure }: Plugin) {
+  if (!process) return 'The broker';
+  return lastFailure ? `Its own, which ${lastFailure}` : 'Its own';
 }
 
 const pluginColumns: Column<Plugin>[] = [
   { title: 'Name', cell: (row) => row.name },
   { title: 'State', cell: pluginState },
+  { title: 'Process', cell: processOf },
   { title: 'Provides', cell: (row) => row.kinds.join(', ') },
   { title: 'Plugin', cell: (row) => `${row.id} ${row.version}` },
   { title: 'Library', kind: 'fill', cell: (row) => <code>{row.path}</code> },

@@ -160,7 +160,8 @@ bool Experiment::admits(const Group& group, const std::string& customer) {
 void Experiment::add_wait_samples(Group& group) const {
     while (!group.waits.empty() && group.waits.begin()->first < pair_ - 1) {
         const auto& [a, b] = group.waits.begin()->second;
-        if (!a.empty() && !b.empty() && (group.customers.size() > 1 || !criterion_.keys.empty())) {
+        if (!a.empty() && !b.empty() && !left_out_.contains(group.waits.begin()->first) &&
+            (group.customers.size() > 1 || !criterion_.keys.empty())) {
             group.samples[kWait].add(typical_wait(a), typical_wait(b));
         }
         group.waits.erase(group.waits.begin());
@@ -176,13 +177,12 @@ void Experiment::advance(std::int64_t pair) {
     for (auto entry = groups_.begin(); entry != groups_.end();) {
         Group& group = entry->second;
         const bool active = group.arms[0].messages + group.arms[1].messages > 0;
-        if (active && group.whole_pair) {
+        if (active && group.whole_pair && !left_out_.contains(ended)) {
             add_samples(group);
         }
         add_wait_samples(group);
-        group.tally.close(ended - 1);
-        if (ended < pair - 1) {
-            group.tally.close(ended);
+        for (std::int64_t old = ended - 1; old <= std::min(ended, pair - 2); ++old) {
+            left_out_.contains(old) ? group.tally.discard(old) : group.tally.close(old);
         }
         group.whole_pair = true;
         group.arms = {};
@@ -190,6 +190,13 @@ void Experiment::advance(std::int64_t pair) {
         const bool evict = full && !active && group.samples.front().size() < 2;
         entry = evict ? groups_.erase(entry) : std::next(entry);
     }
+    left_out_.erase(left_out_.begin(), left_out_.lower_bound(pair - 1));
+}
+
+void Experiment::leave_out(WallTime time) {
+    const std::lock_guard lock(mutex_);
+    advance(pair_at(time));
+    left_out_pairs_ += left_out_.insert(pair_).second ? 1 : 0;
 }
 
 /// Adds the current pair, in the order and the units of kMetrics.
@@ -222,7 +229,8 @@ Experiment::Results Experiment::results(WallTime now) {
     Results results{.groups = {},
                     .truncated = truncated_,
                     .criterion = criterion_,
-                    .customers_truncated = customers_truncated_};
+                    .customers_truncated = customers_truncated_,
+                    .left_out_pairs = left_out_pairs_};
     std::size_t tests = 0;
     for (const auto& [key, group] : groups_) {
         tests += group.tally.tests();

@@ -11,6 +11,7 @@
 #include <atomic>
 #include <map>
 #include <mutex>
+#include <set>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -30,7 +31,7 @@ struct Criterion {
 /// Why the guard has returned a route to arm a.
 struct ExperimentStop {
     std::string source;        ///< of arm b
-    std::string tenant, queue; ///< where the harm was found
+    std::string tenant, queue; ///< where the harm was found; no queue if it concerns all
     std::string reason;        ///< may name a customer of that queue
     bool mixed = false;        ///< arm a was also worse in some way
     WallTime at{};
@@ -118,6 +119,7 @@ public:
         bool truncated = false;           ///< a group was left out because of kMaxGroups
         Criterion criterion{};
         bool customers_truncated = false; ///< one was left out because of kMaxJudgedCustomers
+        std::int64_t left_out_pairs = 0;  ///< see leave_out()
     };
 
     /// @param route seeds the order of the arms, and identifies a stop
@@ -146,6 +148,8 @@ public:
     /// Counts work that `arm` finished at `time`, if that is in the measured part of its period.
     void record(const plugin::Scope& scope, std::size_t arm, const Work& work, WallTime time,
                 const Deliveries& deliveries = {});
+    /// Takes no samples from the pair of `time`, because the process of an arm is dead.
+    void leave_out(WallTime time);
     /// The samples of the pairs that have ended.
     Results results(WallTime now);
 
@@ -195,6 +199,8 @@ private:
     std::map<Key, Group, KeyOrder> groups_;
     bool truncated_ = false;
     bool customers_truncated_ = false;
+    std::set<std::int64_t> left_out_; ///< of the pairs that are still open
+    std::int64_t left_out_pairs_ = 0;
 };
 
 } // namespace queen::broker

@@ -3,6 +3,7 @@
 #include "base/await.hpp"
 #include "base/repeat.hpp"
 #include "base/text/one_line.hpp"
+#include "broker/candidates/counted_source.hpp"
 #include "broker/candidates/experiment_verdict.hpp"
 #include "broker/candidates/sources.hpp"
 #include "model/names.hpp"
@@ -19,6 +20,7 @@ using namespace store;
 
 /// A starved customer also lowers the throughput. Waiting this long lets the stop name it.
 constexpr std::size_t kMinThroughputPairs = 16;
+constexpr std::uint64_t kMaxDeaths = 3;
 
 struct StoredStop {
     std::string route, tenant, queue, reason;
@@ -89,8 +91,9 @@ std::optional<ExperimentStop> find_harm(const Experiment::Results& results,
 }
 
 std::string describe(const ExperimentStop& stop) {
+    const std::string place = stop.queue.empty() ? "" : " because of the queue " + stop.queue;
     return "the guard has stopped " + stop.source +
-           (stop.reason.empty() ? "" : " because of the queue " + stop.queue + ": " + stop.reason);
+           (stop.reason.empty() ? "" : place + ": " + stop.reason);
 }
 
 Task<> ExperimentGuard::run(Ticker& ticker, Workers& workers, const Clock& clock,
@@ -140,6 +143,11 @@ Task<Result<void>> ExperimentGuard::check() {
     for (const Sources::Route& route : routes) {
         Experiment& experiment = *route.a->experiment;
         texts.push_back(experiment.route());
+        if (route.b->counted.deaths() >= route.earlier_deaths + kMaxDeaths) {
+            const std::string reason = "its process has died three times";
+            QUEEN_CHECK(database_.run(
+                kStopExperiment(experiment.route(), kDefaultTenant, "", reason, false)));
+        }
         const std::array names{route.a->name, route.b->name};
         QUEEN_CHECK(judge(experiment, names));
     }

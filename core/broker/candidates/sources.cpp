@@ -28,14 +28,17 @@ ServingPtr make_unsplit(const Sources::Entry& entry, const Sources::Table& old) 
             return serving;
         }
     }
-    return std::make_shared<Serving>(entry.name, std::make_shared<CountedSource>(entry.source));
+    return std::make_shared<Serving>(entry.name,
+                                     std::make_shared<CountedSource>(entry.source, entry.health));
 }
 
-ServingPtr make_arm(const Serving& unsplit, const std::shared_ptr<Experiment>& experiment,
-                    std::size_t arm) {
-    return std::make_shared<Serving>(
+ServingPtr make_arm(const Serving& unsplit, ServingPtr other,
+                    const std::shared_ptr<Experiment>& experiment, std::size_t arm) {
+    auto serving = std::make_shared<Serving>(
         unsplit.name, std::static_pointer_cast<CountedSource>(unsplit.source), experiment, arm,
         experiment ? nullptr : std::make_shared<CanaryHistory>(SystemClock::wall()));
+    serving->other_arm = std::move(other);
+    return serving;
 }
 
 Nanoseconds period_of(const Sources::Route& split) {
@@ -45,12 +48,6 @@ Nanoseconds period_of(const Sources::Route& split) {
 Sources::Route make_route(const settings::RouteSettings& route, const Sources::Table& table,
                           const Sources::Table& old) {
     const auto& a = named(table, route.sources.front());
-    if (!route.crashed_source.empty()) {
-        auto alone =
-            std::make_shared<Serving>(a->name, std::static_pointer_cast<CountedSource>(a->source));
-        alone->crashed_source = route.crashed_source;
-        return {route.queue, route.tenant, std::move(alone), nullptr, 0};
-    }
     if (route.sources.size() == 1) {
         return {route.queue, route.tenant, a, nullptr, 0};
     }
@@ -73,8 +70,12 @@ Sources::Route make_route(const settings::RouteSettings& route, const Sources::T
         route.period > Nanoseconds{0}
             ? std::make_shared<Experiment>(identity, route.period, SystemClock::wall(), criterion)
             : nullptr;
-    return {route.queue, route.tenant, make_arm(*a, experiment, 0), make_arm(*b, experiment, 1),
-            route.percent};
+    return {route.queue,
+            route.tenant,
+            make_arm(*a, b, experiment, 0),
+            make_arm(*b, a, experiment, 1),
+            route.percent,
+            b->counted.deaths()};
 }
 
 } // namespace
@@ -87,6 +88,10 @@ Serving::Serving(std::string plugin_name, const std::shared_ptr<CountedSource>& 
 
 bool Serving::is_compared() const noexcept {
     return history || (experiment && experiment->stop() == nullptr);
+}
+
+SourceHealth::State Serving::state() const noexcept {
+    return counted.health() != nullptr ? counted.health()->state() : SourceHealth::State::running;
 }
 
 void Serving::count_probe(const plugin::Scope& scope) const {
@@ -213,13 +218,28 @@ const ServingPtr& Sources::choose(const Table& table, const plugin::Queue& queue
     if (has_window_ && has_window_(queue.key)) {
         return named(table, route->a->name);
     }
-    if (const auto& experiment = route->a->experiment) {
-        return experiment->arm_at(SystemClock::wall()) == 0 ? route->a : route->b;
+    const auto& experiment = route->a->experiment;
+    if (experiment && !experiment->is_running()) {
+        return route->a;
+    }
+    using enum SourceHealth::State;
+    if (experiment && (route->a->state() == dead || route->b->state() == dead)) {
+        experiment->leave_out(SystemClock::wall());
+    }
+    // What the other arm delivers in a late arm's period counts for neither, so the late one loses.
+    const ServingPtr& wanted = choose_arm(*route);
+    const ServingPtr& other = wanted == route->a ? route->b : route->a;
+    return wanted->state() != running && other->state() == running ? other : wanted;
+}
+
+const ServingPtr& Sources::choose_arm(const Route& split) const {
+    if (const auto& experiment = split.a->experiment) {
+        return experiment->arm_at(SystemClock::wall()) == 0 ? split.a : split.b;
     }
     // Alternating could fall in step with the consumers, and give one arm all the empty polls.
     const auto roll =
         static_cast<int>(splitmix(draws_.fetch_add(1, std::memory_order_relaxed)) % 100);
-    return roll < route->percent ? route->b : route->a;
+    return roll < split.percent ? split.b : split.a;
 }
 
 } // namespace queen::broker

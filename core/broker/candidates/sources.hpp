@@ -1,5 +1,6 @@
 #pragma once
 #include "base/counter.hpp"
+#include "model/source_health.hpp"
 
 #include <queen/plugin/candidates.hpp>
 
@@ -44,6 +45,8 @@ struct Serving {
 
     /// Whether it is an arm of a canary, or of an experiment that has not been stopped.
     bool is_compared() const noexcept;
+    /// Always `running` unless the source is isolated.
+    SourceHealth::State state() const noexcept;
     void count_probe(const plugin::Scope& scope) const;
     /// @param pick Pick::scan if the database chose the partitions
     void count_claim(const plugin::Scope& scope, plugin::Pick pick, const ClaimResult& result,
@@ -56,7 +59,7 @@ struct Serving {
     const std::shared_ptr<Experiment> experiment; ///< null unless this is an arm of one
     const std::size_t arm;                        ///< 0 for a, 1 for b
     const std::shared_ptr<CanaryHistory> history; ///< null unless this is an arm of a canary
-    std::string crashed_source{}; ///< the arm b in whose place it also serves; usually empty
+    std::shared_ptr<const Serving> other_arm{};   ///< in a split, the other source on its own
 };
 using ServingPtr = std::shared_ptr<const Serving>;
 
@@ -75,12 +78,14 @@ public:
         SourcePtr source;
         std::string library{};                                      ///< the name of its file
         std::vector<std::pair<std::string, std::string>> options{}; ///< as configured
+        std::shared_ptr<const SourceHealth> health{};               ///< null unless it is isolated
     };
     struct Route {
         std::string queue, tenant;
         ServingPtr a;
-        ServingPtr b;    ///< null unless the route is a split
-        int percent = 0; ///< the share of `b`
+        ServingPtr b;                     ///< null unless the route is a split
+        int percent = 0;                  ///< the share of `b`
+        std::uint64_t earlier_deaths = 0; ///< of the source of `b`, before the split began
     };
     struct Table {
         std::vector<Entry> entries;
@@ -118,6 +123,7 @@ public:
 
 private:
     static const Route* route_of(const Table& table, const plugin::Queue& queue);
+    const ServingPtr& choose_arm(const Route& split) const;
     const ServingPtr& choose(const Table& table, const plugin::Queue& queue, bool keyed) const;
 
     const HasWindow has_window_;

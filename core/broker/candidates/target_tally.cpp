@@ -60,6 +60,14 @@ void TargetTally::close(std::int64_t pair) {
     }
 }
 
+void TargetTally::discard(std::int64_t pair) {
+    for (auto& [customer, entries] : customers_) {
+        for (Entry& entry : entries) {
+            entry.open.at(parity(pair)) = {};
+        }
+    }
+}
+
 void TargetTally::close(Entry& entry, std::int64_t pair) {
     const auto counts = std::exchange(entry.open.at(parity(pair)), {});
     std::array<double, 2> missed_by{};

@@ -37,6 +37,8 @@ public:
              std::size_t arm, JobCounts counts);
     /// Finds the losers of a pair that gets no more jobs.
     void close(std::int64_t pair);
+    /// Forgets the jobs of an open pair.
+    void discard(std::int64_t pair);
 
     bool contains(const std::string& customer) const { return customers_.contains(customer); }
     bool has_counted(const settings::WaitTarget& target) const { return used_.contains(&target); }

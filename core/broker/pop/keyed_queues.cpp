@@ -30,35 +30,6 @@ const Query<std::vector<std::int64_t>(std::vector<Uuid>, Text group)> kRunning{
 
 } // namespace
 
-KeyWeights::KeyWeights(std::span<const Rule> rules) {
-    for (const Rule& rule : rules) {
-        Layer& layer = layers_.at(rule.declared ? 1 : 0);
-        (rule.prefix ? layer.prefixes : layer.keys)[rule.key] =
-            static_cast<std::uint32_t>(rule.weight);
-        if (rule.prefix) {
-            layer.prefix_sizes.insert(rule.key.size());
-        }
-        version_ +=
-            std::hash<std::string>()(std::to_string(rule.weight) + (rule.declared ? 'd' : 'o') +
-                                     (rule.prefix ? '*' : '=') + rule.key);
-    }
-}
-
-std::uint32_t KeyWeights::of(std::string_view key) const {
-    for (const Layer& layer : layers_) {
-        if (const auto own = layer.keys.find(key); own != layer.keys.end()) {
-            return own->second;
-        }
-        for (const std::size_t size : layer.prefix_sizes) {
-            if (const auto at = layer.prefixes.find(key.substr(0, size));
-                at != layer.prefixes.end()) {
-                return at->second;
-            }
-        }
-    }
-    return 1;
-}
-
 Task<std::shared_ptr<const KeyedQueue>> KeyedQueues::get(const PopRequest& pop, bool contended,
                                                          SteadyTime deadline) {
     const std::string key = queue_key(pop.tenant, pop.queue);

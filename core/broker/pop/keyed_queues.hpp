@@ -4,14 +4,13 @@
 #include "base/task.hpp"
 #include "broker/cache_pruner.hpp"
 #include "broker/claims/pop_request.hpp"
+#include "model/key_weights.hpp"
 
 #include <queen/plugin/candidates.hpp>
 
-#include <array>
-#include <map>
 #include <memory>
 #include <mutex>
-#include <set>
+#include <unordered_map>
 #include <vector>
 
 namespace queen::store {
@@ -20,32 +19,9 @@ class Database;
 
 namespace queen::broker {
 
-/// The weights of a queue's keys, by the rules of queen._key_weight.
-class KeyWeights {
-public:
-    struct Rule {
-        bool declared, prefix;
-        std::string key;
-        std::int32_t weight;
-    };
-    explicit KeyWeights(std::span<const Rule> rules = {});
-
-    std::uint32_t of(std::string_view key) const;
-    /// A hash of the rules; 0 for none.
-    std::uint64_t version() const { return version_; }
-
-private:
-    struct Layer {
-        std::map<std::string, std::uint32_t, std::less<>> keys, prefixes;
-        std::set<std::size_t, std::greater<>> prefix_sizes;
-    };
-    std::array<Layer, 2> layers_; ///< the operator's, and then the declared ones
-    std::uint64_t version_ = 0;
-};
-
 struct KeyedQueue {
     std::uint64_t slots = 0; ///< of the live workers, within the queue's limit
-    KeyWeights weights{};
+    KeyWeights weights;
 };
 
 /// Caches a KeyedQueue for each queue. One pop reads it again when it is a few seconds
@@ -82,7 +58,7 @@ public:
     explicit PollKeys(std::shared_ptr<const KeyedQueue> queue) : queue_(std::move(queue)) {}
 
     void add_to(plugin::Take& take);
-    std::uint32_t weight_of(std::string_view key) const override { return queue_->weights.of(key); }
+    std::span<const queen_weight> weights() const override { return queue_->weights.table(); }
     void recount(const Uuid& partition_id) override;
 
     bool has_recounts() const { return !asked_.empty(); }

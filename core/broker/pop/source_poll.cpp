@@ -97,7 +97,11 @@ public:
         QUEEN_RETURN(claim_candidates());
     }
 
-    void finish() const { gathering_.finish(traits_.unordered ? nullptr : serving_->source); }
+    /// An ack would peek at the source, and must not wait for an isolated one.
+    void finish() const {
+        const bool may_peek = !traits_.unordered && serving_->counted.health() == nullptr;
+        gathering_.finish(may_peek ? serving_->source : nullptr);
+    }
 
 private:
     using Turn = GroupWatch::Turn;
@@ -113,16 +117,26 @@ private:
         serving_ = context.sources.serving(scope(), traits_.keyed);
         source_ = serving_->source.get();
         withholds_ = source_->withholds_partitions();
-        if (!serving_->crashed_source.empty()) {
-            context.activity->events.add({request.tenant, request.queue,
-                                          metrics::QueueEvent::Kind::source_crashed,
-                                          serving_->crashed_source});
+        report_failure(*serving_);
+        if (serving_->other_arm) {
+            report_failure(*serving_->other_arm);
         }
         if (const auto* stop = serving_->experiment ? serving_->experiment->stop() : nullptr) {
-            const bool concerned = stop->tenant == request.tenant && stop->queue == request.queue;
+            const bool concerned = stop->queue.empty() ||
+                                   (stop->tenant == request.tenant && stop->queue == request.queue);
             context.activity->events.add({request.tenant, request.queue,
                                           metrics::QueueEvent::Kind::experiment_stopped,
                                           stop->source, concerned ? stop->reason : ""});
+        }
+    }
+
+    void report_failure(const Serving& serving) const {
+        using enum metrics::QueueEvent::Kind;
+        const SourceHealth* health = serving.counted.health();
+        if (const auto failure = health != nullptr ? health->recent_failure() : std::nullopt) {
+            context.activity->events.add({request.tenant, request.queue,
+                                          failure->is_death ? source_crashed : source_late,
+                                          serving.name, "it " + failure->text});
         }
     }
 

@@ -51,8 +51,12 @@ LANGUAGE sql IMMUTABLE AS $$
                                          'weights did not apply.', 'Read the broker''s log, and fix the plugin.'),
     ('source_error', true, '2 minutes', 'The candidate source could not decide about some keys, so they went last '
                                         'or got the default.', 'Fix the script or plugin, and reload.'),
-    ('source_crashed', true, '2 minutes', 'Arm b of the queue''s split crashed the broker, so arm a serves alone.',
-     'Fix the plugin, or remove it and its split. A reload tries it again.'),
+    ('source_crashed', true, '2 minutes', 'The process of a candidate source has died. Until its restart, the other '
+                                          'arm of a split or PostgreSQL selects the jobs.',
+     'Read the broker''s log. Fix the plugin and reload, or route the queue to another source.'),
+    ('source_late', true, '2 minutes', 'A candidate source has not responded for over a second. Meanwhile, the other '
+                                       'arm of a split or PostgreSQL selects the jobs.',
+     'Read the broker''s log. Make the call that it names faster, or give the broker more CPU.'),
     ('experiment_stopped', true, '2 minutes', 'The guard has stopped the experiment of the queue''s route, so arm a '
                                               'serves alone.',
      'Remove the split. To try again, load the corrected plugin under another name, and make that arm b.'),

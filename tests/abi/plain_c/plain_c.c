@@ -198,23 +198,20 @@ static const queen_candidates table = {
     .stats = stats,
 };
 
-static const void* get_factory(const char* id) {
-    return strcmp(id, QUEEN_CANDIDATES) == 0 ? &table : NULL;
-}
-
 __attribute__((visibility("default"), section(QUEEN_STAMP_SECTION)))
 const queen_build_stamp queen_plugin_stamp = {
     .magic = QUEEN_ABI_MAGIC,
     .size = sizeof(queen_build_stamp),
     .abi_major = QUEEN_ABI_MAJOR,
-    .abi_minor = QUEEN_CANDIDATES_MINOR,
+    .abi_minor = QUEEN_ABI_MINOR,
     .build = BUILT_WITH_ASAN | BUILT_WITH_TSAN,
     .platform = QUEEN_PLATFORM,
     .plugin_id = "test.plain_c",
     .plugin_version = "1.0.0",
+    .kind = QUEEN_CANDIDATES,
 };
 
 __attribute__((visibility("default"))) const queen_plugin_entry queen_plugin = {
     .size = sizeof(queen_plugin_entry),
-    .get_factory = get_factory,
+    .table = &table,
 };

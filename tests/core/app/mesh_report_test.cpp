@@ -56,8 +56,8 @@ TEST(MeshReport, SumsUpThePeersOfAllMeshes) {
         R"("refused":{"malformed":0,"other_tenant":0,"no_tenant":2,"overflow":0},"missed":1,)"
         R"("resync_pending":true,"waiting":3},)"
         R"("meshes":[{"name":"net","id":"queen.mesh","version":"1.0.0","loaded":true,)"
-        R"("paused":false,"verdict":"loaded","faults":{},"stats":{"handshake_failures_total":4,)"
-        R"("servers_dead":9}}]})");
+        R"("paused":false,"verdict":"loaded","faults":{},"process":null,"lastFailure":null,)"
+        R"("stats":{"handshake_failures_total":4,"servers_dead":9}}]})");
 }
 
 TEST(MeshReport, IsZerosAndNoPeersWithoutAMesh) {

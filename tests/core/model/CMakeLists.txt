@@ -1,5 +1,5 @@
 queen_test(model_test LABELS unit
-  SOURCES encryption_test.cpp frame_test.cpp hash_test.cpp headers_test.cpp names_test.cpp queue_options_test.cpp segment_test.cpp
+  SOURCES encryption_test.cpp frame_test.cpp hash_test.cpp headers_test.cpp key_weights_test.cpp names_test.cpp queue_options_test.cpp segment_test.cpp
           subscription_test.cpp uuid7_test.cpp
   DEPENDS queen::model PkgConfig::zstd)
 queen_unit(model_test segment segment_test.cpp)

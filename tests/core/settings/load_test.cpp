@@ -106,7 +106,7 @@ q.yaml:17:1: zstd_level: is unknown; did you mean segments.zstd_level?
 q.yaml:18:11: database: is a list; allowed: a map of url, sessions, statement_timeout, apply_schema, disk_reserve
 q.yaml:20:5: plugins: an entry has no path
 q.yaml:21:12: plugins.name: "a b" is not a valid name; allowed: 1 to 64 letters, digits, '_', '-', '.'
-q.yaml:21:31: plugins.opts: is unknown; allowed here: name, path, options
+q.yaml:21:31: plugins.opts: is unknown; allowed here: name, path, options, isolate
 q.yaml:22:5: plugins: an entry is a single value; allowed: {name: NAME, path: FILE.so, options: {...}}
 q.yaml:23:27: plugins.path: is repeated, first at line 23; allowed: once
 q.yaml:23:48: plugins.options: is a single value; allowed: a map of the plugin's options

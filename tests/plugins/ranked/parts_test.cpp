@@ -1,10 +1,10 @@
 // The parts of the ranked scheduler, each without the others.
-#include <queen/plugin/detail/turns.hpp>
-#include <queen/plugin/detail/usage.hpp>
+#include <queen/plugin/fair_scheduler/turns.hpp>
+#include <queen/plugin/fair_scheduler/usage.hpp>
 
 #include <gtest/gtest.h>
 
-namespace queen::plugin::detail {
+namespace queen::plugin::fair_scheduler {
 namespace {
 
 using namespace std::chrono_literals;
@@ -124,4 +124,4 @@ TEST(Preferences, AKeyIsForeignOnlyWhileAnotherWorkerPollsForIt) {
 }
 
 } // namespace
-} // namespace queen::plugin::detail
+} // namespace queen::plugin::fair_scheduler

@@ -12,16 +12,17 @@
  * 1 ms of CPU time, or 1 ms per thousand marks or rows passed to it, and 100 times that in elapsed
  * time. Only the elapsed time is limited for mark(), forget(), publish() and stats().
  *
+ * An isolated source runs in a child process of the broker, where one thread makes all calls.
+ *
  * Memory. Arguments are valid until the callee returns, so it must copy anything that it keeps.
  * Only `cookie` changes owner: take() creates it and settle() receives it exactly once.
  *
  * Times are int64 nanoseconds on the host's steady clock. Names are UTF-8, contain no NUL and are
  * not NUL-terminated: use `size`.
  *
- * Compatibility. Within an ABI major version, a struct that begins with `size` may gain fields at
- * its end. Read a field only if it lies within `size`. All other structs (views and array elements)
- * are frozen. A change of meaning requires a new extension id ("queen.candidates/2"), and a change
- * of layout requires a new QUEEN_ABI_MAJOR.
+ * Compatibility. A plugin loads into a broker with the major version of these headers, and at least
+ * their minor version. A minor version may add fields at the end of a struct that begins with
+ * `size`, or that the host passes alone by pointer. Any other change needs a new major version.
  *
  * Return values. Unless noted, an int32_t result of 0 means success. The host counts any other
  * value as a contract violation and keeps running. */

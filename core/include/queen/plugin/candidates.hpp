@@ -1,7 +1,8 @@
-// queen/plugin/candidates.hpp - the C++ interface of a candidate source. It does not depend on the
-// ABI, so a source can be tested like any other class. entry.hpp exports it as the C table in
+// queen/plugin/candidates.hpp - the C++ interface of a candidate source, which can be tested like
+// any other class. entry.hpp exports it as the C table in
 // abi.h, and the broker wraps a loaded table in the same interface.
 #pragma once
+#include <queen/plugin/abi/weights.h>
 #include <queen/plugin/common.hpp>
 #include <queen/plugin/types.hpp>
 
@@ -11,7 +12,6 @@
 #include <optional>
 #include <span>
 #include <string_view>
-#include <tuple>
 #include <utility>
 
 namespace queen::plugin {
@@ -47,7 +47,12 @@ class Keys {
 public:
     virtual ~Keys() = default;
     /// The weight that the queue stores for a key. It can be a few seconds old.
-    virtual std::uint32_t weight_of(std::string_view key) const = 0;
+    virtual std::uint32_t weight_of(std::string_view key) const {
+        const auto rules = weights();
+        return queen_weight_of(rules.data(), rules.size(), {key.data(), key.size()});
+    }
+    /// The rules behind weight_of().
+    virtual std::span<const queen_weight> weights() const { return {}; }
     /// Asks for a later report_running() with the partition's count. The requests of one take()
     /// share a query, and the first kMaxRecounts of them are served.
     virtual void recount(const Uuid& partition_id) = 0;
@@ -81,15 +86,14 @@ struct Take {
     std::uint32_t partitions = 1; ///< maximum number of partitions to claim
     std::uint64_t messages = 1;   ///< maximum number of messages to deliver
     std::uint64_t limit = 16;     ///< maximum number of names to offer
-    std::string_view consumer{};  ///< the pop's consumerId, or empty; needs ABI 1.3
+    std::string_view consumer{};  ///< the pop's consumerId, or empty
 
-    // The rest needs ABI 1.6, and describes the queue as far as its claims have shown.
+    // These describe the pop, and the queue as far as its claims have shown.
     std::uint64_t batch = 0; ///< what the pop asks for; in a keyed queue, `messages` has no bound
     bool unordered = false;  ///< counts apply, and pops may share a partition
     bool keyed = false;
     bool rated = false; ///< a rate limits the starts of the whole queue
 
-    // The rest needs ABI 1.7.
     Labels labels{};
     /// Valid during take(). Null unless the queue is keyed and the source wants backlogs.
     Keys* keys = nullptr;
@@ -130,7 +134,7 @@ struct Selection {
     /// pop waits for that, for up to kMaxLoadingWait, before the database selects the partitions.
     /// It does not select them for a source that withholds partitions: the pop then gets nothing.
     bool loading = false;
-    /// With Pick::names: unless 0, the claim delivers at most this many messages. Needs ABI 1.3.
+    /// With Pick::names: unless 0, the claim delivers at most this many messages.
     std::uint64_t max_messages = 0;
     /// With counts: a higher priority in one partition does not displace another's count.
     bool overrides_priorities = false;
@@ -139,8 +143,7 @@ struct Selection {
     /// Set by the host, with Pick::scan: the source is paused for slow calls and was not asked.
     bool paused = false;
     /// With counts: that of a locked partition goes to no other, however long the lock lasts. The
-    /// first round then ends with Verdict::stalled, and a later one waits for up to a second. Needs
-    /// ABI 1.8.
+    /// first round then ends with Verdict::stalled, and a later one waits for up to a second.
     bool keeps_counts = false;
 };
 
@@ -206,14 +209,12 @@ struct Running {
     Uuid partition_id;
     std::uint64_t jobs = 0;
     std::uint64_t finished = 0; ///< unless 0, the number has fallen by this much; `jobs` is not set
-
-    // The rest needs ABI 1.6.
     std::optional<Nanoseconds> duration{};   ///< of the finished jobs together, by their acks
     std::optional<Nanoseconds> leased_for{}; ///< since this broker delivered the finished jobs
     std::uint32_t weight = 0;                ///< of the key, after a claim; otherwise 0
     std::uint32_t limit = 0;                 ///< with a weight: of its running jobs; 0 for none
 
-    /// Whether the finished jobs were released without starting. Needs ABI 1.7.
+    /// Whether the finished jobs were released without starting.
     bool unstarted() const { return duration == Nanoseconds{0}; }
 };
 
@@ -234,19 +235,18 @@ public:
     virtual void reseed(const Scope& scope, Ticket ticket, Nanoseconds window) = 0;
     /// Moves the next tick() to `when` if that is earlier.
     virtual void tick_at(SteadyTime when) = 0;
-    /// Wakes one waiting pop of the scope that carries this consumer id, if there is one. A host
-    /// older than ABI 1.3 wakes all pops of the scope.
+    /// Wakes one waiting pop of the scope that carries this consumer id, if there is one.
     virtual void wake_consumer(const Scope& scope, std::string_view /*consumer*/) {
         wake(scope.queue, scope.group, UINT32_MAX);
     }
     /// Reports this broker's demand for a limit that all brokers share, and returns its part of the
-    /// limit; see abi.h. A host older than ABI 1.4 returns 1.
+    /// limit; see abi.h.
     virtual double cluster_share(const Scope&, std::string_view /*name*/, double /*demand*/) {
         return 1;
     }
     /// Reports an error from which the source has recovered. It is logged and counts as a fault.
     virtual void report_error(std::string_view /*text*/) {}
-    /// The same for an error in one scope. Since ABI 1.8, its queue also gets a condition.
+    /// The same for an error in one scope. Its queue also gets a condition.
     virtual void report_scope_error(const Scope&, std::string_view text) { report_error(text); }
 };
 
@@ -298,7 +298,7 @@ public:
     virtual bool wants_backlog() const { return false; }
     /// Return true if the source withholds claimable partitions on purpose. A pop that gets no
     /// candidates from it then does not search the database, and the host calls withheld_until()
-    /// before it overrides the source. The result must not change. Needs ABI 1.3. @thread any
+    /// before it overrides the source. The result must not change. @thread any
     virtual bool withholds_partitions() const { return false; }
     /// Called for a claimable partition that has had no delivery for a long time. Only a wait after
     /// the returned time counts as starvation, up to the broker's pop.withhold_limit. To wake
@@ -310,17 +310,17 @@ public:
     /// Reports partitions in which messages with a priority above 0 are waiting. An empty `group`
     /// means all groups: the messages are new, and older ones may have a higher priority. Otherwise
     /// the priority is the partition's highest. A claim that reaches a partition reports it again
-    /// before settle(), unless only priority 0 is left. Needs ABI 1.4. @thread worker
+    /// before settle(), unless only priority 0 is left. @thread worker
     virtual void prioritized(const Queue&, std::string_view /*group*/,
                              std::span<const WaitingPriority>) {
         std::atomic_ref<bool>{ignored_priorities_}.store(true);
     }
     /// Tells a source that wants backlogs how many jobs of some partitions are running on all
     /// brokers. It follows each settle() and reseed_page() with the partitions that they have
-    /// named, and each ack that this broker has applied. Needs ABI 1.5. @thread worker
+    /// named, and each ack that this broker has applied. @thread worker
     virtual void report_running(const Scope&, std::span<const Running>) {}
     /// Reports that the worker with this consumer id has told this broker that it has stopped.
-    /// Needs ABI 1.8. @thread worker
+    /// @thread worker
     virtual void consumer_stopped(const Queue&, std::string_view /*consumer*/) {}
     /// Whether the default prioritized() was called, which adds the metric kIgnoresPriorities.
     bool has_ignored_priorities() { return std::atomic_ref<bool>{ignored_priorities_}; }
@@ -329,53 +329,4 @@ private:
     bool ignored_priorities_ = false;
 };
 
-// Some structs have gained members since their first ABI. A structured binding must name every
-// member, so these declarations limit it to the original ones and keep older plugin source
-// compiling.
-namespace detail {
-
-template <class T>
-inline constexpr std::tuple<> kBoundMembers;
-template <>
-inline constexpr std::tuple kBoundMembers<Take>{&Take::scope, &Take::round, &Take::partitions,
-                                                &Take::messages, &Take::limit};
-template <>
-inline constexpr std::tuple kBoundMembers<Selection>{&Selection::pick, &Selection::holds_window,
-                                                     &Selection::window, &Selection::cookie};
-template <>
-inline constexpr std::tuple kBoundMembers<Verdict>{
-    &Verdict::token,   &Verdict::partition, &Verdict::partition_id, &Verdict::kind,
-    &Verdict::drained, &Verdict::frames,    &Verdict::until};
-template <>
-inline constexpr std::tuple kBoundMembers<QueueConfig>{&QueueConfig::delay, &QueueConfig::window,
-                                                       &QueueConfig::read_at};
-template <>
-inline constexpr std::tuple kBoundMembers<ReseedRow>{&ReseedRow::partition,
-                                                     &ReseedRow::partition_id};
-template <>
-inline constexpr std::tuple kBoundMembers<Running>{&Running::partition_id, &Running::jobs,
-                                                   &Running::finished};
-
-template <class T>
-inline constexpr std::size_t kBoundCount = std::tuple_size_v<decltype(kBoundMembers<T>)>;
-
-template <class T>
-concept Extended = (kBoundCount<T> != 0);
-
-} // namespace detail
-
-template <std::size_t I, class T>
-requires detail::Extended<std::remove_cvref_t<T>>
-constexpr auto&& get(T&& value) noexcept {
-    return std::forward<T>(value).*std::get<I>(detail::kBoundMembers<std::remove_cvref_t<T>>);
-}
-
 } // namespace queen::plugin
-
-template <queen::plugin::detail::Extended T>
-struct std::tuple_size<T>
-    : std::integral_constant<std::size_t, queen::plugin::detail::kBoundCount<T>> {};
-
-template <std::size_t I, queen::plugin::detail::Extended T>
-struct std::tuple_element<I, T>
-    : std::remove_reference<decltype(queen::plugin::get<I>(std::declval<T&>()))> {};

@@ -70,15 +70,52 @@ inline std::optional<Backlog> from_c(const queen_backlog& backlog) noexcept {
     }
     return Backlog{static_cast<std::uint64_t>(backlog.messages), time_from_c(backlog.oldest)};
 }
-inline queen_backlog to_c(const Backlog& backlog) noexcept {
-    return {static_cast<std::int64_t>(backlog.messages), to_c(backlog.oldest)};
+inline queen_backlog to_c(const std::optional<Backlog>& backlog) noexcept {
+    if (!backlog) {
+        return {-1, 0};
+    }
+    return {static_cast<std::int64_t>(backlog->messages), to_c(backlog->oldest)};
 }
 
 inline ReseedRow from_c(const queen_reseed_row& row) noexcept {
-    return {from_c(row.partition), from_c(row.partition_id)};
+    return {from_c(row.partition), from_c(row.partition_id), from_c(row.backlog)};
 }
 inline queen_reseed_row to_c(const ReseedRow& row) noexcept {
-    return {to_c(row.partition), to_c(row.partition_id)};
+    return {to_c(row.partition), to_c(row.partition_id), to_c(row.backlog)};
+}
+
+inline QueueConfig from_c(const queen_queue_config& config) noexcept {
+    return {Nanoseconds(config.delay), Nanoseconds(config.window), time_from_c(config.read_at),
+            config.has_priority != 0 ? std::optional(config.priority) : std::nullopt};
+}
+inline queen_queue_config to_c(const QueueConfig& config) noexcept {
+    return {config.delay.count(), config.window.count(), to_c(config.read_at),
+            config.priority ? 1 : 0, config.priority.value_or(0)};
+}
+
+inline WaitingPriority from_c(const queen_waiting_priority& waiting) noexcept {
+    return {from_c(waiting.partition), from_c(waiting.partition_id), waiting.priority};
+}
+inline queen_waiting_priority to_c(const WaitingPriority& waiting) noexcept {
+    return {to_c(waiting.partition), to_c(waiting.partition_id), waiting.priority, 0};
+}
+
+inline Running from_c(const queen_running& running) noexcept {
+    const auto time = [](std::int64_t ns) {
+        return ns < 0 ? std::nullopt : std::optional(Nanoseconds(ns));
+    };
+    return {from_c(running.partition_id), running.jobs,   running.finished, time(running.duration),
+            time(running.leased_for),     running.weight, running.limit};
+}
+inline queen_running to_c(const Running& running) noexcept {
+    constexpr Nanoseconds kUnknown{-1};
+    return {to_c(running.partition_id),
+            running.jobs,
+            running.finished,
+            running.duration.value_or(kUnknown).count(),
+            running.leased_for.value_or(kUnknown).count(),
+            running.weight,
+            running.limit};
 }
 
 /// An unknown kind is treated as requeue.
@@ -103,7 +140,7 @@ inline Verdict from_c(const queen_verdict& verdict) noexcept {
             verdict.drained != 0,
             verdict.frames,
             time_from_c(verdict.until),
-            std::nullopt,
+            from_c(verdict.backlog),
             verdict.kind == QUEEN_STALLED};
 }
 inline queen_verdict to_c(const Verdict& verdict) noexcept {
@@ -113,7 +150,8 @@ inline queen_verdict to_c(const Verdict& verdict) noexcept {
             verdict.stalled ? QUEEN_STALLED : static_cast<std::int32_t>(verdict.kind),
             verdict.drained ? 1 : 0,
             verdict.frames,
-            to_c(verdict.until)};
+            to_c(verdict.until),
+            to_c(verdict.backlog)};
 }
 
 // ---- mesh --------------------------------------------------------------------------------------
@@ -236,14 +274,6 @@ public:
             }
         }
         view_ = {out, in.size()};
-    }
-    /// Converts verdicts or reseed rows together with their backlogs, unless `backlogs` is null.
-    template <class From>
-    Converted(std::span<const From> in, const queen_backlog* backlogs) : Converted(in) {
-        To* out = many_.empty() ? inline_.data() : many_.data();
-        for (std::size_t i = 0; backlogs != nullptr && i < in.size(); ++i) {
-            out[i].backlog = from_c(backlogs[i]);
-        }
     }
     Converted(const Converted&) = delete;
     Converted& operator=(const Converted&) = delete;

@@ -33,26 +33,23 @@ static inline void* queen_fail(queen_error* error, const char* message) {
     return NULL;
 }
 
-/* Defines the two symbols that a plugin exports. MINOR is the lowest ABI minor version that has
- * everything the plugin uses. OPTIONS is an array of queen_option. TABLE implements EXTENSION, as a
- * queen_candidates does for QUEEN_CANDIDATES. */
-#define QUEEN_C_PLUGIN(MINOR, ID, VERSION, OPTIONS, EXTENSION, TABLE)                              \
-    static const void* queen_get_factory(const char* id) {                                         \
-        return strcmp(id, EXTENSION) == 0 ? &(TABLE) : NULL;                                       \
-    }                                                                                              \
+/* Defines the two symbols that a plugin exports. OPTIONS is an array of queen_option. TABLE has the
+ * functions of its KIND, as a queen_candidates has for QUEEN_CANDIDATES. */
+#define QUEEN_C_PLUGIN(ID, VERSION, OPTIONS, KIND, TABLE)                                          \
     __attribute__((visibility("default"), section(QUEEN_STAMP_SECTION)))                           \
     const queen_build_stamp queen_plugin_stamp = {.magic = QUEEN_ABI_MAGIC,                        \
                                                   .size = sizeof(queen_build_stamp),               \
                                                   .abi_major = QUEEN_ABI_MAJOR,                    \
-                                                  .abi_minor = MINOR,                              \
+                                                  .abi_minor = QUEEN_ABI_MINOR,                    \
                                                   .build = QUEEN_BUILD_FLAGS,                      \
                                                   .platform = QUEEN_PLATFORM,                      \
                                                   .plugin_id = ID,                                 \
-                                                  .plugin_version = VERSION};                      \
+                                                  .plugin_version = VERSION,                       \
+                                                  .kind = KIND};                                   \
     __attribute__((visibility("default"))) const queen_plugin_entry queen_plugin = {               \
         .size = sizeof(queen_plugin_entry),                                                        \
         .option_count = sizeof(OPTIONS) / sizeof(queen_option),                                    \
         .options = OPTIONS,                                                                        \
-        .get_factory = queen_get_factory};
+        .table = &(TABLE)};
 
 #endif

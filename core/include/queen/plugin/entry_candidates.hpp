@@ -3,8 +3,6 @@
 #include <queen/plugin/candidates.hpp>
 #include <queen/plugin/entry_common.hpp>
 
-#include <vector>
-
 namespace queen::plugin {
 
 /// Broker services for one candidate source.
@@ -12,9 +10,7 @@ class Host final : public HostView, public CandidateHost {
 public:
     /// @errors throws if the broker does not support candidate sources
     explicit Host(const queen_host* host)
-        : HostView(host),
-          candidates_(offered<queen_host_candidates>(
-              QUEEN_HOST_CANDIDATES, offsetof(queen_host_candidates, wake_consumer))) {}
+        : HostView(host), candidates_(offered<queen_host_candidates>(QUEEN_HOST_CANDIDATES)) {}
 
     void wake(const Queue& queue, std::string_view group, std::uint64_t ready) override {
         const queen_queue c_queue = to_c(queue);
@@ -27,17 +23,10 @@ public:
     }
     void tick_at(SteadyTime when) override { candidates_.tick_at(raw(), to_c(when)); }
     void wake_consumer(const Scope& scope, std::string_view consumer) override {
-        if (candidates_.size <= offsetof(queen_host_candidates, wake_consumer)) {
-            CandidateHost::wake_consumer(scope, consumer);
-            return;
-        }
         const queen_scope c_scope = to_c(scope);
         candidates_.wake_consumer(raw(), &c_scope, to_c(consumer));
     }
     double cluster_share(const Scope& scope, std::string_view name, double demand) override {
-        if (candidates_.size <= offsetof(queen_host_candidates, cluster_share)) {
-            return 1;
-        }
         const queen_scope c_scope = to_c(scope);
         return candidates_.cluster_share(raw(), &c_scope, to_c(name), demand);
     }
@@ -48,11 +37,8 @@ public:
     }
     void report_scope_error(const Scope& scope, std::string_view text) override {
         report_error(text);
-        if (candidates_.size > offsetof(queen_host_candidates, scope_error) &&
-            candidates_.scope_error != nullptr) {
-            const queen_scope c_scope = to_c(scope);
-            candidates_.scope_error(raw(), &c_scope, to_c(text));
-        }
+        const queen_scope c_scope = to_c(scope);
+        candidates_.scope_error(raw(), &c_scope, to_c(text));
     }
     /// Whether an error was logged since the last call. The next settle() then counts as a fault.
     bool take_failure() noexcept { return failed_ && failed_.exchange(false); }
@@ -67,38 +53,28 @@ using SourceInstance = Instance<Host, CandidateSource>;
 
 namespace source {
 
-class SinkNames final : public Names {
+/// The services of one take().
+class Sink final : public Names, public Keys {
 public:
-    SinkNames(const queen_name_sink* sink, const queen_counts* counts) noexcept
-        : sink_(sink), counts_(counts) {}
+    Sink(const queen_take* take, const queen_name_sink* sink) noexcept : take_(take), sink_(sink) {}
     bool add(std::string_view partition, std::uint64_t token) override {
         return sink_->add(sink_->self, to_c(partition), token) == 0;
     }
     bool add_counted(std::string_view partition, std::uint64_t token,
                      std::uint32_t count) override {
-        return counts_->add == nullptr
-                   ? add(partition, token)
-                   : counts_->add(sink_->self, to_c(partition), token, count) == 0;
+        return sink_->add_counted(sink_->self, to_c(partition), token, count) == 0;
     }
-
-private:
-    const queen_name_sink* sink_;
-    const queen_counts* counts_;
-};
-
-class PopKeys final : public Keys {
-public:
-    explicit PopKeys(const queen_pop* pop) noexcept : pop_(pop) {}
-    std::uint32_t weight_of(std::string_view key) const override {
-        return pop_->weight_of(pop_->keys, to_c(key));
+    std::span<const queen_weight> weights() const override {
+        return {take_->weights, take_->weight_count};
     }
     void recount(const Uuid& partition_id) override {
         const queen_uuid id = to_c(partition_id);
-        pop_->recount(pop_->keys, &id);
+        sink_->recount(sink_->self, &id);
     }
 
 private:
-    const queen_pop* pop_;
+    const queen_take* take_;
+    const queen_name_sink* sink_;
 };
 
 inline void stats(void* self, void* sink, queen_stat_fn add) noexcept {
@@ -116,20 +92,17 @@ inline std::int32_t peek(void* self, const queen_scope* scope, queen_readiness* 
     });
 }
 
-inline std::int32_t take_v4(void* self, const queen_take* take, const queen_pop* pop,
-                            const queen_name_sink* sink, queen_selection* out,
-                            std::uint64_t* max_messages) noexcept {
+inline std::int32_t take(void* self, const queen_take* take, const queen_name_sink* sink,
+                         queen_selection* out) noexcept {
     return SourceInstance::guarded(self, [&] {
-        const queen_counts* counts = &pop->counts;
-        SinkNames names(sink, counts);
-        PopKeys keys(pop);
-        const auto is = [counts](std::uint32_t flag) { return (counts->queue_flags & flag) != 0; };
+        Sink services(take, sink);
+        const auto is = [take](std::uint32_t flag) { return (take->queue_flags & flag) != 0; };
         Selection made = SourceInstance::of(self).take(
             {from_c(take->scope), take->round, take->partitions, take->messages, take->limit,
-             from_c(pop->consumer), counts->batch, is(QUEEN_QUEUE_UNORDERED), is(QUEEN_QUEUE_KEYED),
-             is(QUEEN_QUEUE_RATED), Labels{from_c(pop->labels)},
-             pop->keys != nullptr ? &keys : nullptr, pop->slots, pop->weights_version},
-            names);
+             from_c(take->consumer), take->batch, is(QUEEN_QUEUE_UNORDERED), is(QUEEN_QUEUE_KEYED),
+             is(QUEEN_QUEUE_RATED), Labels{from_c(take->labels)},
+             sink->recount != nullptr ? &services : nullptr, take->slots, take->weights_version},
+            services);
         // Nothing may throw after this point, so that the cookie always has exactly one owner.
         *out = {static_cast<std::int32_t>(made.pick),
                 (made.holds_window ? QUEEN_HOLDS_WINDOW : 0u) |
@@ -137,48 +110,18 @@ inline std::int32_t take_v4(void* self, const queen_take* take, const queen_pop*
                     (made.overrides_priorities ? QUEEN_OVERRIDES_PRIORITIES : 0u) |
                     (made.uses_weights ? QUEEN_USES_WEIGHTS : 0u) |
                     (made.keeps_counts ? QUEEN_KEEPS_COUNTS : 0u),
-                made.window.count(), made.cookie.release()};
-        *max_messages = made.max_messages;
+                made.window.count(), made.cookie.release(), made.max_messages};
     });
-}
-
-inline std::int32_t take_v3(void* self, const queen_take* take, queen_str consumer,
-                            const queen_name_sink* sink, const queen_counts* counts,
-                            queen_selection* out, std::uint64_t* max_messages) noexcept {
-    queen_pop pop{};
-    pop.consumer = consumer;
-    pop.counts = *counts;
-    return take_v4(self, take, &pop, sink, out, max_messages);
-}
-
-inline std::int32_t take_v2(void* self, const queen_take* take, queen_str consumer,
-                            const queen_name_sink* sink, queen_selection* out,
-                            std::uint64_t* max_messages) noexcept {
-    const queen_counts none{};
-    return take_v3(self, take, consumer, sink, &none, out, max_messages);
-}
-
-inline std::int32_t take(void* self, const queen_take* take, const queen_name_sink* sink,
-                         queen_selection* out) noexcept {
-    std::uint64_t ignored = 0;
-    return take_v2(self, take, {}, sink, out, &ignored);
-}
-
-inline std::int32_t settle_v2(void* self, const queen_scope* scope, void* cookie,
-                              const queen_verdict* verdicts, const queen_backlog* backlogs,
-                              std::size_t count) noexcept {
-    std::unique_ptr<Cookie> owned(static_cast<Cookie*>(cookie)); // freed even on failure
-    const std::int32_t result = SourceInstance::guarded(self, [&] {
-        const Converted<Verdict> converted(std::span<const queen_verdict>(verdicts, count),
-                                           backlogs);
-        SourceInstance::of(self).settle(from_c(*scope), std::move(owned), converted.view());
-    });
-    return static_cast<SourceInstance*>(self)->host.take_failure() ? 1 : result;
 }
 
 inline std::int32_t settle(void* self, const queen_scope* scope, void* cookie,
                            const queen_verdict* verdicts, std::size_t count) noexcept {
-    return settle_v2(self, scope, cookie, verdicts, nullptr, count);
+    std::unique_ptr<Cookie> owned(static_cast<Cookie*>(cookie)); // freed even on failure
+    const std::int32_t result = SourceInstance::guarded(self, [&] {
+        const Converted<Verdict> converted(std::span<const queen_verdict>(verdicts, count));
+        SourceInstance::of(self).settle(from_c(*scope), std::move(owned), converted.view());
+    });
+    return static_cast<SourceInstance*>(self)->host.take_failure() ? 1 : result;
 }
 
 inline std::int32_t mark(void* self, const queen_queue* queue, const queen_str* group,
@@ -215,37 +158,20 @@ inline std::int32_t forget(void* self, queen_str tenant, const queen_str* queue,
     });
 }
 
-inline std::int32_t configured_v2(void* self, const queen_queue* queue,
-                                  const queen_queue_config* config,
-                                  const std::int32_t* priority) noexcept {
-    return SourceInstance::guarded(self, [&] {
-        SourceInstance::of(self).configured(
-            from_c(*queue),
-            {Nanoseconds(config->delay), Nanoseconds(config->window), time_from_c(config->read_at),
-             priority == nullptr ? std::nullopt : std::optional(*priority)});
-    });
-}
-
 inline std::int32_t configured(void* self, const queen_queue* queue,
                                const queen_queue_config* config) noexcept {
-    return configured_v2(self, queue, config, nullptr);
-}
-
-inline std::int32_t reseed_page_v2(void* self, const queen_scope* scope, std::uint64_t ticket,
-                                   const queen_reseed_row* rows, const queen_backlog* backlogs,
-                                   std::size_t count) noexcept {
-    bool more = false;
-    const std::int32_t fault = SourceInstance::guarded(self, [&] {
-        const Converted<ReseedRow> converted(std::span<const queen_reseed_row>(rows, count),
-                                             backlogs);
-        more = SourceInstance::of(self).reseed_page(from_c(*scope), ticket, converted.view());
-    });
-    return fault != 0 || more ? fault : QUEEN_RESEED_ENOUGH;
+    return SourceInstance::guarded(
+        self, [&] { SourceInstance::of(self).configured(from_c(*queue), from_c(*config)); });
 }
 
 inline std::int32_t reseed_page(void* self, const queen_scope* scope, std::uint64_t ticket,
                                 const queen_reseed_row* rows, std::size_t count) noexcept {
-    return reseed_page_v2(self, scope, ticket, rows, nullptr, count);
+    bool more = false;
+    const std::int32_t fault = SourceInstance::guarded(self, [&] {
+        const Converted<ReseedRow> converted(std::span<const queen_reseed_row>(rows, count));
+        more = SourceInstance::of(self).reseed_page(from_c(*scope), ticket, converted.view());
+    });
+    return fault != 0 || more ? fault : QUEEN_RESEED_ENOUGH;
 }
 
 inline std::int32_t reseed_done(void* self, const queen_scope* scope, std::uint64_t ticket,
@@ -261,17 +187,14 @@ inline std::int32_t missed(void* self) noexcept {
     return fault != 0 || looks ? fault : QUEEN_MISSED_FORGET;
 }
 
-inline std::int32_t wants_backlog(void* self) noexcept {
-    bool wanted = false;
-    SourceInstance::guarded(self, [&] { wanted = SourceInstance::of(self).wants_backlog(); });
-    return wanted ? 1 : 0;
-}
-
-inline std::int32_t withholds(void* self) noexcept {
-    bool declared = false;
-    SourceInstance::guarded(self,
-                            [&] { declared = SourceInstance::of(self).withholds_partitions(); });
-    return declared ? 1 : 0;
+inline std::uint32_t traits(void* self) noexcept {
+    std::uint32_t flags = 0;
+    SourceInstance::guarded(self, [&] {
+        const CandidateSource& source = SourceInstance::of(self);
+        flags = (source.wants_backlog() ? QUEEN_WANTS_BACKLOG : 0U) |
+                (source.withholds_partitions() ? QUEEN_WITHHOLDS : 0U);
+    });
+    return flags;
 }
 
 inline std::int32_t withheld_until(void* self, const queen_scope* scope, queen_str partition,
@@ -285,39 +208,19 @@ inline std::int32_t prioritized(void* self, const queen_queue* queue, const quee
                                 const queen_waiting_priority* partitions,
                                 std::size_t count) noexcept {
     return SourceInstance::guarded(self, [&] {
-        std::vector<WaitingPriority> converted;
-        converted.reserve(count);
-        for (const queen_waiting_priority& one : std::span(partitions, count)) {
-            converted.push_back({from_c(one.partition), from_c(one.partition_id), one.priority});
-        }
-        SourceInstance::of(self).prioritized(
-            from_c(*queue), group == nullptr ? std::string_view() : from_c(*group), converted);
-    });
-}
-
-inline std::int32_t running_v2(void* self, const queen_scope* scope,
-                               const queen_running* partitions, const queen_usage* usages,
-                               std::size_t count) noexcept {
-    return SourceInstance::guarded(self, [&] {
-        const auto time = [](std::int64_t ns) {
-            return ns < 0 ? std::nullopt : std::optional(Nanoseconds(ns));
-        };
-        std::vector<Running> converted;
-        converted.reserve(count);
-        for (std::size_t i = 0; i < count; ++i) {
-            const queen_running& one = partitions[i];
-            const queen_usage usage = usages != nullptr ? usages[i] : queen_usage{-1, -1, 0, 0};
-            converted.push_back({from_c(one.partition_id), one.jobs, one.finished,
-                                 time(usage.duration), time(usage.leased_for), usage.weight,
-                                 usage.limit});
-        }
-        SourceInstance::of(self).report_running(from_c(*scope), converted);
+        const Converted<WaitingPriority> converted(std::span(partitions, count));
+        SourceInstance::of(self).prioritized(from_c(*queue),
+                                             group == nullptr ? std::string_view() : from_c(*group),
+                                             converted.view());
     });
 }
 
 inline std::int32_t running(void* self, const queen_scope* scope, const queen_running* partitions,
                             std::size_t count) noexcept {
-    return running_v2(self, scope, partitions, nullptr, count);
+    return SourceInstance::guarded(self, [&] {
+        const Converted<Running> converted(std::span(partitions, count));
+        SourceInstance::of(self).report_running(from_c(*scope), converted.view());
+    });
 }
 
 inline std::int32_t consumer_stopped(void* self, const queen_queue* queue,
@@ -350,18 +253,10 @@ inline constexpr queen_candidates candidates{
     detail::SourceInstance::tick,
     detail::source::stats,
     detail::source::missed,
-    detail::source::wants_backlog,
-    detail::source::settle_v2,
-    detail::source::reseed_page_v2,
-    detail::source::configured_v2,
-    detail::source::take_v2,
-    detail::source::withholds,
+    detail::source::traits,
     detail::source::withheld_until,
     detail::source::prioritized,
     detail::source::running,
-    detail::source::take_v3,
-    detail::source::running_v2,
-    detail::source::take_v4,
     detail::source::consumer_stopped,
 };
 

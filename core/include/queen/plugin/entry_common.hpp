@@ -48,8 +48,7 @@ namespace detail {
 template <std::size_t N>
 consteval void put(char (&field)[N], std::string_view text) {
     if (text.size() >= N) {
-        throw "plugin id (47), version (15) or exact host (31) is longer than the bytes in "
-              "brackets";
+        throw "a plugin's id can have 47 bytes, and its version 15";
     }
     for (std::size_t i = 0; i < N; ++i) {
         field[i] = i < text.size() ? text[i] : '\0';
@@ -57,34 +56,18 @@ consteval void put(char (&field)[N], std::string_view text) {
 }
 } // namespace detail
 
-/// The lowest ABI minor version that supports this plugin kind.
-consteval std::uint16_t minor_of(std::string_view extension) {
-    if (extension == QUEEN_CANDIDATES) {
-        return QUEEN_CANDIDATES_MINOR;
-    }
-    if (extension == QUEEN_MESH) {
-        return QUEEN_MESH_MINOR;
-    }
-    if (extension == QUEEN_TIMERS) {
-        return QUEEN_TIMERS_MINOR;
-    }
-    return QUEEN_ABI_MINOR;
-}
-
-/// `exact_host` is the required broker version, or "" for any broker with this ABI.
 consteval queen_build_stamp make_stamp(std::string_view id, std::string_view version,
-                                       std::string_view exact_host = "",
-                                       std::uint16_t minor = QUEEN_ABI_MINOR) {
+                                       std::string_view kind) {
     queen_build_stamp stamp{};
     stamp.magic = QUEEN_ABI_MAGIC;
     stamp.size = sizeof(queen_build_stamp);
     stamp.abi_major = QUEEN_ABI_MAJOR;
-    stamp.abi_minor = minor;
+    stamp.abi_minor = QUEEN_ABI_MINOR;
     stamp.build = build_flags();
     detail::put(stamp.platform, QUEEN_PLATFORM);
-    detail::put(stamp.exact_host, exact_host);
     detail::put(stamp.plugin_id, id);
     detail::put(stamp.plugin_version, version);
+    detail::put(stamp.kind, kind);
     return stamp;
 }
 
@@ -127,11 +110,11 @@ constexpr queen_option text(const char* name, PlainBounds b, const char* doc) {
 constexpr queen_option boolean(const char* name, PlainBounds b, const char* doc) {
     return {name, QUEEN_OPTION_BOOL, 0, "", b.fallback, 0, 1, doc, b.env, b.inherits};
 }
-/// A list of strings. Requires ABI 1.2.
+/// A list of strings.
 constexpr queen_option text_list(const char* name, PlainBounds b, const char* doc) {
     return {name, QUEEN_OPTION_LIST, 0, "", b.fallback, 0, 0, doc, b.env, b.inherits};
 }
-/// The path of a file that the host reads; see HostView::text_file(). Requires ABI 1.8.
+/// The path of a file that the host reads; see HostView::text_file().
 constexpr queen_option text_file_option(const char* name, PlainBounds b, const char* doc) {
     queen_option option = text(name, b, doc);
     option.unit = QUEEN_UNIT_TEXT_FILE;
@@ -219,9 +202,7 @@ public:
     std::string conninfo() const {
         const auto* database =
             static_cast<const queen_host_database*>(host_->extension(host_, QUEEN_HOST_DATABASE));
-        return database == nullptr || database->size < sizeof(queen_host_database)
-                   ? std::string()
-                   : std::string(from_c(database->conninfo(host_)));
+        return database == nullptr ? std::string() : std::string(from_c(database->conninfo(host_)));
     }
 
     const Clock& clock() const noexcept { return *this; }
@@ -239,19 +220,13 @@ public:
     }
 
 protected:
-    /// @errors throws if the broker's function table is incomplete
-    explicit HostView(const queen_host* host) : host_(host) {
-        if (host == nullptr || host->size < sizeof(queen_host)) {
-            throw std::runtime_error("this broker's host table is too short");
-        }
-    }
+    explicit HostView(const queen_host* host) : host_(host) {}
     ~HostView() override = default;
-    /// Returns the host table for one plugin kind. @errors throws if it is missing or too small
-    /// @param least required size in bytes; check `size` before reading later fields
+    /// Returns the host table for one plugin kind. @errors throws if it is missing
     template <class Table>
-    const Table& offered(const char* id, std::size_t least = sizeof(Table)) const {
+    const Table& offered(const char* id) const {
         const auto* table = static_cast<const Table*>(host_->extension(host_, id));
-        if (table == nullptr || table->size < least) {
+        if (table == nullptr) {
             throw std::runtime_error(std::string("this broker has no ") + id);
         }
         return *table;

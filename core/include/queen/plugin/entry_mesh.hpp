@@ -14,18 +14,13 @@ class MeshPluginHost final : public HostView, public MeshHost {
 public:
     /// @errors throws if the broker does not support mesh plugins
     explicit MeshPluginHost(const queen_host* host)
-        : HostView(host),
-          mesh_(offered<queen_host_mesh>(QUEEN_HOST_MESH, offsetof(queen_host_mesh, missed))) {}
+        : HostView(host), mesh_(offered<queen_host_mesh>(QUEEN_HOST_MESH)) {}
 
     void heard(std::span<const Hint> hints) override {
         const Converted<queen_hint> converted(hints);
         mesh_.heard(raw(), converted.data(), converted.size());
     }
-    void missed() override {
-        if (mesh_.size >= sizeof mesh_) { // older brokers catch up at their next reseed
-            mesh_.missed(raw());
-        }
-    }
+    void missed() override { mesh_.missed(raw()); }
 
 private:
     const queen_host_mesh& mesh_;

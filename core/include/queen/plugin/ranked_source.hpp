@@ -9,9 +9,9 @@
 //     };
 //     QUEEN_RANKED_PLUGIN("com.acme.largest", "1.0.0", kNoOptions, LargestFirst)
 #pragma once
-#include <queen/plugin/detail/ranked_partitions.hpp>
-#include <queen/plugin/detail/reseed_schedule.hpp>
 #include <queen/plugin/entry.hpp>
+#include <queen/plugin/fair_scheduler/ranked_partitions.hpp>
+#include <queen/plugin/fair_scheduler/reseed_schedule.hpp>
 #include <queen/plugin/withholding.hpp>
 
 #include <array>
@@ -293,13 +293,13 @@ private:
 
         const std::string key, tenant, queue, group;
         TurnstileMutex mutex;
-        detail::RankedPartitions partitions;
-        detail::ReseedSchedule reseeds;
+        fair_scheduler::RankedPartitions partitions;
+        fair_scheduler::ReseedSchedule reseeds;
     };
     /// Shares ownership of the scope, which may be forgotten before the claim ends.
     struct Claim final : Cookie {
         std::shared_ptr<Tracked> tracked;
-        detail::Offers offers;
+        fair_scheduler::Offers offers;
     };
     using Key = std::array<std::string_view, 3>;
     using Scopes = std::map<Key, std::shared_ptr<Tracked>>; ///< each key points into its value
@@ -377,7 +377,7 @@ private:
     const Clock& clock_;
     const RankedOptions options_;
     Withholding* const withholding_;
-    mutable detail::RankedCounters counters_;
+    mutable fair_scheduler::RankedCounters counters_;
     std::atomic<Ticket> last_ticket_{0};
     std::atomic<SteadyTime> missed_at_{SteadyTime::min()};
     std::shared_mutex mutex_;
@@ -397,9 +397,6 @@ public:
 
 namespace detail {
 template <class Source>
-inline constexpr std::uint16_t kRankedMinor = std::is_base_of_v<WithholdingSource, Source> ? 3 : 2;
-
-template <class Source>
 std::unique_ptr<CandidateSource> make_source(Host& host) {
     return std::make_unique<Source>(host);
 }
@@ -409,6 +406,5 @@ std::unique_ptr<CandidateSource> make_source(Host& host) {
 
 /// Exports CLASS, a RankedSource whose constructor takes a Host&. See QUEEN_PLUGIN for the rest.
 #define QUEEN_RANKED_PLUGIN(ID, VERSION, OPTIONS, CLASS)                                           \
-    QUEEN_PLUGIN_SINCE(::queen::plugin::detail::kRankedMinor<CLASS>, ID, VERSION, OPTIONS,         \
-                       QUEEN_CANDIDATES,                                                           \
-                       ::queen::plugin::candidates<::queen::plugin::detail::make_source<CLASS>>)
+    QUEEN_PLUGIN(ID, VERSION, OPTIONS, QUEEN_CANDIDATES,                                           \
+                 ::queen::plugin::candidates<::queen::plugin::detail::make_source<CLASS>>)

@@ -15,14 +15,8 @@ struct PendingPartition {
     std::string_view name;
     Backlog backlog; ///< an estimate, which each claim and reseed corrects
     std::int32_t queue_priority = 0;
-    std::uint64_t running = 0; ///< its leased messages, in a queue without ordering; needs ABI 1.5
+    std::uint64_t running = 0; ///< its leased messages, in a queue without ordering
 };
-
-/// A structured binding has the members of ABI 1.2.
-template <>
-inline constexpr std::tuple detail::kBoundMembers<PendingPartition>{
-    &PendingPartition::scope, &PendingPartition::name, &PendingPartition::backlog,
-    &PendingPartition::queue_priority};
 
 /// A set of partitions. Shares with a backlog receive messages in proportion to their weights.
 struct Share {
@@ -47,10 +41,10 @@ public:
     /// pop is chosen separately also in a queue without keys. The result must not change.
     virtual bool evens_running_jobs() const noexcept { return false; }
     /// Whether the shares divide the workers' time and not the messages. Under a queue's rate they
-    /// divide its starts. The result must not change. Needs ABI 1.6.
+    /// divide its starts. The result must not change.
     virtual bool shares_time() const noexcept { return false; }
     /// Whether a share has the weight that the queue stores for its key, in place of Share::weight.
-    /// The result must not change. Needs ABI 1.6.
+    /// The result must not change.
     virtual bool uses_key_weights() const noexcept { return false; }
 };
 

@@ -1,5 +1,5 @@
 // queen/plugin/withholding.hpp - the reasons for which a strategy may keep a partition waiting.
-// Derive from WithholdingSource in ranked_source.hpp, which enforces them. Needs ABI 1.3.
+// Derive from WithholdingSource in ranked_source.hpp, which enforces them.
 #pragma once
 #include <queen/plugin/ranking.hpp>
 
@@ -20,7 +20,7 @@ inline constexpr char kLabelMark = '\x1f';
 } // namespace detail
 
 /// A result of Withholding::reserved_for() that names every worker with this label. It needs a
-/// reservation_wait() and ABI 1.7.
+/// reservation_wait().
 inline std::string workers_with_label(std::string_view name, std::string_view value) {
     return std::string(1, detail::kLabelMark).append(name).append("=").append(value);
 }
@@ -35,7 +35,7 @@ public:
     virtual SteadyTime not_before(const PendingPartition&) const { return SteadyTime::min(); }
     /// The limits of a share that Ranking::share() has returned. The result must not change.
     virtual ShareLimits limits(const Scope&, std::string_view /*share*/) const { return {}; }
-    /// Whether messages_per_second holds for all brokers together, which needs ABI 1.4. The result
+    /// Whether messages_per_second holds for all brokers together. The result
     /// must not change.
     virtual bool rates_span_cluster() const noexcept { return false; }
 

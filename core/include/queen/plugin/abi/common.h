@@ -5,14 +5,8 @@
 #include <stdint.h>
 
 #define QUEEN_ABI_MAGIC 0x4E455551u /* the bytes "QUEN" on a little-endian machine */
-#define QUEEN_ABI_MAJOR 1u
-#define QUEEN_ABI_MINOR 8u
-
-/* The lowest ABI minor version that supports each plugin kind. A plugin declares this version
- * unless it uses newer features. */
-#define QUEEN_CANDIDATES_MINOR 0u
-#define QUEEN_MESH_MINOR 1u
-#define QUEEN_TIMERS_MINOR 1u
+#define QUEEN_ABI_MAJOR 2u
+#define QUEEN_ABI_MINOR 0u
 
 /* The platform of this build. A plugin and its host must have the same one. */
 #if defined(__x86_64__)
@@ -34,17 +28,18 @@
 #define QUEEN_STAMP_SECTION ".queen.stamp"
 
 /* ABI metadata. The host reads it from the file before loading the library, so an incompatible
- * plugin never runs. This layout will never change. */
+ * plugin never runs. Every major version has the fields before `kind`. */
 typedef struct queen_build_stamp {
     uint32_t magic;
     uint32_t size; /* sizeof(queen_build_stamp) when the plugin was built */
     uint16_t abi_major;
-    uint16_t abi_minor;      /* lowest host minor version that the plugin requires */
+    uint16_t abi_minor;      /* of the headers with which the plugin was built */
     uint32_t build;          /* QUEEN_BUILD_*; must equal the host's */
     char platform[32];       /* QUEEN_PLATFORM */
     char exact_host[32];     /* required host version, or "" for any with this ABI */
     char plugin_id[48];      /* reverse-DNS for vendors: "com.acme.priority" */
     char plugin_version[16]; /* version of the plugin itself */
+    char kind[32];           /* QUEEN_CANDIDATES, QUEEN_MESH or QUEEN_TIMERS */
 } queen_build_stamp;
 
 typedef struct queen_str {
@@ -70,10 +65,10 @@ enum queen_option_type {
     QUEEN_OPTION_DURATION = 2, /* YAML "30s", "250ms"; a bare number is an error */
     QUEEN_OPTION_STRING = 3,
     QUEEN_OPTION_BOOL = 4,
-    QUEEN_OPTION_LIST = 5 /* ABI 1.2. option_str() returns the items, each followed by a NUL */
+    QUEEN_OPTION_LIST = 5 /* option_str() returns the items, each followed by a NUL */
 };
 
-/* ABI 1.8. As the `unit` of a string option: the value is the path of a text file, or empty. The
+/* As the `unit` of a string option: the value is the path of a text file, or empty. The
  * host reads the file, and a reload replaces the instance if its content has changed. option_str()
  * returns the path, a NUL and the content, as UTF-8 with LF line endings. */
 #define QUEEN_UNIT_TEXT_FILE "queen.text_file"
@@ -114,9 +109,7 @@ typedef struct queen_plugin_entry {
     uint32_t size;
     uint32_t option_count;
     const queen_option* options; /* static data, used to validate the configuration */
-    /* [any] Returns the function table for an id such as QUEEN_CANDIDATES, or NULL if the plugin is
-     * of another kind. A plugin implements exactly one kind. */
-    const void* (*get_factory)(const char* extension_id);
+    const void* table;           /* the functions of its kind, such as a queen_candidates */
 } queen_plugin_entry;
 
 #endif
