@@ -1,5 +1,6 @@
 #include "pluginhost/plugin_call.hpp"
 
+#include "base/text/one_line.hpp"
 #include "pluginhost/crash_report.hpp"
 
 #include <algorithm>
@@ -55,6 +56,10 @@ std::string CallRecord::function_name() const {
 
 std::string CallRecord::plugin_name() const {
     return text_of(plugin);
+}
+
+std::string CallRecord::place() const {
+    return is_in_call() ? " in " + one_line(function_name()) + "()" : "";
 }
 
 int Stall::tick(const CallRecord& record, bool is_awaited) noexcept {

@@ -20,6 +20,8 @@ struct alignas(64) CallRecord {
     bool is_in_call() const noexcept { return sequence.load(std::memory_order_acquire) % 2 == 1; }
     std::string function_name() const;
     std::string plugin_name() const;
+    /// " in take()", or empty between calls.
+    std::string place() const;
 };
 
 /// Counts the ticks of a watcher during which a thread has neither begun nor ended a call. Unlike

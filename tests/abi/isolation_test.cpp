@@ -175,6 +175,37 @@ TEST_F(Isolation, AHungSourceIsLateAndThenKilled) {
     EXPECT_EQ(death(), "was killed because it hung for 3s in mark()");
 }
 
+TEST_F(Isolation, ManyShortDelaysAddUp) {
+    config_.isolation.reply_timeout = 10ms;
+    start();
+    EXPECT_TRUE(eventually([&] {
+        take("dawdle");
+        return health_->recent_failure().has_value();
+    }));
+    EXPECT_THAT(health_->last_failure().value_or(SourceHealth::Failure{}).text,
+                HasSubstr("was late for 1s"));
+}
+
+TEST_F(Isolation, TheProcessesThatASourceHasStartedEndWithIt) {
+    start();
+    mark("fork");
+    const auto helper = static_cast<pid_t>(figures(*source_).at("helper"));
+    const std::string program = std::format("/proc/{}/exe", helper); // a zombie has none
+    ASSERT_TRUE(std::filesystem::exists(program));
+    mark("crash");
+    EXPECT_EQ(death(), "crashed with SIGSEGV in mark()");
+    std::error_code error;
+    EXPECT_TRUE(eventually([&] { return !std::filesystem::exists(program, error); }));
+}
+
+TEST_F(Isolation, ACrashOfTheDestructorIsLogged) {
+    start(moody("at_end", "crash"));
+    source_.reset();
+    host().unload("moody");
+    EXPECT_EQ(logged("while it was being unloaded, the source crashed with SIGSEGV in destroy()"),
+              1U);
+}
+
 TEST_F(Isolation, ASourceThatReadsNoCallsIsKilledBeforeTheyFillTheMemory) {
     config_.isolation.queued_bytes = 100'000;
     start();
@@ -248,6 +279,7 @@ TEST_F(Isolation, AnUnloadedSourceIsDestroyedAndItsProcessEnds) {
     source_.reset();
     host().unload("moody");
     EXPECT_EQ(logged("destroyed"), 1U);
+    EXPECT_EQ(logged("while it was being unloaded, the source exited with status 0"), 0U);
     EXPECT_NE(::kill(pid, 0), 0);
 }
 

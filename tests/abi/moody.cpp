@@ -2,6 +2,7 @@
 // fault for it to commit. Otherwise it offers what it has been passed, so that a test can read it.
 #include <queen/plugin/entry.hpp>
 
+#include <poll.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -18,6 +19,7 @@ namespace plugin = queen::plugin;
 constexpr queen_option kOptions[] = {
     plugin::boolean("withholds", {.fallback = "false"}, "Declare that it withholds."),
     plugin::text("at_start", {.fallback = "none"}, "A fault of the constructor."),
+    plugin::text("at_end", {.fallback = "none"}, "A fault of the destructor."),
 };
 
 void misbehave(std::string_view fault) {
@@ -33,6 +35,8 @@ void misbehave(std::string_view fault) {
         for (int line = 0; line < 10'000; ++line) {
             std::puts("chatter\x1b");
         }
+    } else if (fault == "dawdle") {
+        ::poll(nullptr, 0, 30);
     } else if (fault == "leak") {
         static std::list<std::string> leaked;
         leaked.emplace_back(std::size_t{512} << 20U, 'x');
@@ -44,12 +48,16 @@ void misbehave(std::string_view fault) {
 
 class Moody final : public plugin::CandidateSource {
 public:
-    explicit Moody(plugin::Host& host) : host_(host), withholds_(host.boolean("withholds")) {
+    explicit Moody(plugin::Host& host)
+        : host_(host), withholds_(host.boolean("withholds")), at_end_(host.string("at_end")) {
         misbehave(host.string("at_start"));
     }
     Moody(const Moody&) = delete;
     Moody& operator=(const Moody&) = delete;
-    ~Moody() override { host_.log(plugin::LogLevel::info, "destroyed"); }
+    ~Moody() override {
+        misbehave(at_end_);
+        host_.log(plugin::LogLevel::info, "destroyed");
+    }
 
     bool wants_backlog() const override { return true; }
     bool withholds_partitions() const override { return withholds_; }
@@ -76,6 +84,9 @@ public:
               std::span<const plugin::Mark> marks) override {
         marks_ += marks.size();
         misbehave(marks.front().partition);
+        if (marks.front().partition == "fork" && (helper_ = ::fork()) == 0) {
+            misbehave("hang");
+        }
         if (marks.front().partition == "reseed") {
             std::jthread([&] { host_.reseed({queue, group}, 42, {}); }).join();
         }
@@ -94,11 +105,14 @@ public:
         out.add("has_path", std::getenv("PATH") != nullptr ? 1 : 0);
         out.add("has_database", host_.conninfo().empty() ? 0 : 1);
         out.add("pid", ::getpid());
+        out.add("helper", helper_);
     }
 
 private:
     plugin::Host& host_;
     const bool withholds_;
+    const std::string at_end_;
+    pid_t helper_ = 0;
     std::uint64_t marks_ = 0;
 };
 

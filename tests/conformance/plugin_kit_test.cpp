@@ -83,7 +83,7 @@ TEST_F(PluginKit, ReportsASourceThatStopsWorking) {
     EXPECT_THAT(shell(command + "'then: throw'", 1), HasSubstr("violations: error_return="));
     EXPECT_THAT(shell(command + "'then: exit'", 1), HasSubstr("exited with status 0"));
     EXPECT_THAT(shell(command + "'then: die' --json", 1),
-                HasSubstr(R"("passed":false,"failures":["crashed: Killed"])"));
+                HasSubstr(R"json("passed":false,"failures":["crashed: Killed in take()"])json"));
 }
 
 TEST_F(PluginKit, TheBrokerServesAndCountsWhatAStalledSourceNeverOffers) {

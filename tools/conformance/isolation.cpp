@@ -1,5 +1,6 @@
 #include "base/descriptor.hpp"
 #include "check.hpp"
+#include "pluginhost/isolation/process.hpp"
 #include "runner.hpp"
 
 #include <fcntl.h>
@@ -82,9 +83,11 @@ Result<std::vector<std::string>> run_isolated(const Check& check) {
         return cannot_start();
     }
     const Descriptor reader(ends[0]);
+    const auto record = pluginhost::isolation::map_call_record(-1);
     std::fflush(stdout);
     const pid_t child = ::fork();
     if (child == 0) {
+        pluginhost::record_calls_in(*record);
         run_child(check, ends[1]);
     }
     ::close(ends[1]);
@@ -95,7 +98,7 @@ Result<std::vector<std::string>> run_isolated(const Check& check) {
     int status = 0;
     TEMP_FAILURE_RETRY(::waitpid(child, &status, 0));
     if (std::erase(failures, kFinished) == 0 || status != 0) {
-        failures.push_back(describe_exit(status));
+        failures.push_back(describe_exit(status) + record->place());
     }
     return failures;
 }

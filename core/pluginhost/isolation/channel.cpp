@@ -46,6 +46,7 @@ bool Channel::ask(const std::function<void(Writer&)>& write,
     } catch (const ProtocolError&) {
         fault_ = "sent an invalid message";
     }
+    has_missed_ = true;
     health_.set_late();
     sound_alarm();
     return false;
@@ -94,6 +95,7 @@ void Channel::close() {
     std::string().swap(outbox_);
     sent_ = 0;
     is_blocked_ = false;
+    has_missed_ = false;
     fault_ = nullptr;
 }
 

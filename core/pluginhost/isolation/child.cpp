@@ -20,9 +20,10 @@ bool enabled = false;
 void prepare_process() {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     ::prctl(PR_SET_NAME, "queen-plugin");
-    // A terminal and a service manager signal the whole group. The broker ends its children.
+    // A service manager signals every process, but the broker ends its children itself. Unlike
+    // SIG_IGN, an empty handler does not pass to the programs that a plugin starts.
     for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGPIPE}) {
-        std::ignore = std::signal(number, SIG_IGN);
+        std::ignore = std::signal(number, [](int) {});
     }
     std::ofstream("/proc/self/oom_score_adj") << 1000; // the kernel kills it before the broker
     std::ignore = std::setvbuf(stdout, nullptr, _IOLBF, 0);

@@ -13,8 +13,9 @@ struct Limits {
     /// The limits below count the ticks of the supervisor, which stop while the broker is
     /// suspended.
     std::chrono::milliseconds tick{100};
-    int ticks_until_reported = 10; ///< of lateness
-    int ticks_until_killed = 50;   ///< in one call
+    /// Lateness adds up, until the source has been timely for as many ticks.
+    int ticks_until_reported = 10;
+    int ticks_until_killed = 50; ///< in one call
     int ticks_until_recovered = 100;
     /// The first pause before a restart. It doubles up to `longest_pause`, until a child has lived
     /// for that long.

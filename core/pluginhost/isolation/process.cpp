@@ -1,6 +1,5 @@
 #include "pluginhost/isolation/process.hpp"
 
-#include "base/text/one_line.hpp"
 #include "pluginhost/isolation/wire.hpp"
 
 #include <fcntl.h>
@@ -52,6 +51,18 @@ std::vector<char*> inherited_variables() {
     return variables;
 }
 
+/// The child leads a new process group, and inherits no blocked or ignored signal.
+void init_attributes(posix_spawnattr_t& attributes) {
+    ::posix_spawnattr_init(&attributes);
+    sigset_t signals;
+    ::sigemptyset(&signals);
+    ::posix_spawnattr_setsigmask(&attributes, &signals);
+    ::sigfillset(&signals);
+    ::posix_spawnattr_setsigdefault(&attributes, &signals);
+    ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK |
+                                                POSIX_SPAWN_SETSIGDEF);
+}
+
 /// @param descriptors become those of the child from 1 on
 pid_t spawn_child(std::string name, std::initializer_list<int> descriptors) {
     std::vector<Descriptor> copies; // above all targets, so that no dup2 overwrites a source
@@ -67,15 +78,18 @@ pid_t spawn_child(std::string name, std::initializer_list<int> descriptors) {
         ::posix_spawn_file_actions_adddup2(&files, each.get(), target++);
     }
     ::posix_spawn_file_actions_addclosefrom_np(&files, target);
+    posix_spawnattr_t attributes;
+    init_attributes(attributes);
 
     std::string program = "queen-plugin";
     std::string flag(kChildFlag);
     const std::array<char*, 4> arguments{program.data(), flag.data(), name.data(), nullptr};
     pid_t pid = 0;
     // That path still leads to the running executable after an upgrade has replaced its file.
-    const int error = ::posix_spawn(&pid, "/proc/self/exe", &files, nullptr, arguments.data(),
+    const int error = ::posix_spawn(&pid, "/proc/self/exe", &files, &attributes, arguments.data(),
                                     inherited_variables().data());
     ::posix_spawn_file_actions_destroy(&files);
+    ::posix_spawnattr_destroy(&attributes);
     if (error != 0) {
         throw std::system_error(error, std::generic_category(), "posix_spawn");
     }
@@ -89,8 +103,9 @@ void Unmap::operator()(CallRecord* record) const noexcept {
 }
 
 std::unique_ptr<CallRecord, Unmap> map_call_record(int descriptor) {
+    const int flags = descriptor < 0 ? MAP_SHARED | MAP_ANONYMOUS : MAP_SHARED;
     void* memory =
-        ::mmap(nullptr, sizeof(CallRecord), PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0);
+        ::mmap(nullptr, sizeof(CallRecord), PROT_READ | PROT_WRITE, flags, descriptor, 0);
     checked(memory == MAP_FAILED ? -1 : 0, "mmap");
     return std::unique_ptr<CallRecord, Unmap>(static_cast<CallRecord*>(memory));
 }
@@ -116,10 +131,6 @@ Process::~Process() {
     }
 }
 
-std::string Process::place() const {
-    return record_->is_in_call() ? " in " + one_line(record_->function_name()) + "()" : "";
-}
-
 std::uint64_t Process::resident_bytes() const {
     std::uint64_t size = 0;
     std::uint64_t resident = 0;
@@ -135,6 +146,7 @@ bool Process::has_ended() const {
 
 std::string Process::end() {
     ::kill(pid_, SIGKILL); // a process that is already ending keeps its status
+    ::kill(-pid_, SIGKILL);
     int status = 0;
     while (::waitpid(pid_, &status, 0) < 0 && errno == EINTR) {
     }

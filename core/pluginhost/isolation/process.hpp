@@ -16,7 +16,8 @@ inline constexpr std::string_view kChildFlag = "--plugin-process";
 struct Unmap {
     void operator()(CallRecord* record) const noexcept;
 };
-/// Maps the shared memory of a descriptor. @errors throws std::system_error
+/// Maps the shared memory of a descriptor, or with -1 new memory that a fork shares.
+/// @errors throws std::system_error
 std::unique_ptr<CallRecord, Unmap> map_call_record(int descriptor);
 
 /// This program's own executable as a child, with the descriptors of wire.hpp. It inherits no other
@@ -36,11 +37,9 @@ public:
     /// Its standard output and error. Reading does not block.
     int output() const noexcept { return output_.get(); }
     const CallRecord& record() const noexcept { return *record_; }
-    /// " in take()", or empty between calls.
-    std::string place() const;
     std::uint64_t resident_bytes() const;
     bool has_ended() const;
-    /// Kills it if necessary, and waits for it. Call it at most once.
+    /// Kills it and the processes that it has started, and waits for it. Call it at most once.
     /// @return how it has ended, such as "crashed with SIGSEGV"
     std::string end();
 

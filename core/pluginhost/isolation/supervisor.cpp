@@ -16,6 +16,7 @@ using State = SourceHealth::State;
 
 /// The time that a child has to destroy its source.
 constexpr int kTicksToStop = 10;
+constexpr std::string_view kCleanEnd = "exited with status 0";
 
 SteadyTime current_time() {
     return SystemClock::instance().now();
@@ -51,8 +52,8 @@ public:
         if (is_refused_) {
             return {true, cause_};
         }
-        return {false,
-                (cause_.empty() ? ending : "was killed because it " + cause_) + process_.place()};
+        return {false, (cause_.empty() ? ending : "was killed because it " + cause_) +
+                           process_.record().place()};
     }
 
 private:
@@ -127,15 +128,11 @@ private:
         output_.tick();
         const State state = health_.state();
         const int stalled = stall_.tick(process_.record(), state != State::running);
-        late_ticks_ =
-            state == State::late || (state == State::running && stalled > 0) ? late_ticks_ + 1 : 0;
-        good_ticks_ = state == State::running && late_ticks_ == 0 ? good_ticks_ + 1 : 0;
-        if (late_ticks_ == limits.ticks_until_reported) {
-            const std::string text = "was late for " + time_of(late_ticks_) + process_.place();
-            health_.fail({false, text});
-            setup_.log(QUEEN_LOG_WARNING, "the source " + text);
-        } else if (good_ticks_ == limits.ticks_until_recovered) {
-            health_.recover();
+        if (channel_.has_missed_a_reply() || state == State::late ||
+            (state == State::running && stalled > 0)) {
+            count_late_tick();
+        } else if (state == State::running) {
+            count_good_tick();
         }
         if (limits.tick * ticks_ >= limits.longest_pause) {
             owner_.failing_since_ = SteadyTime::max();
@@ -146,6 +143,28 @@ private:
             cause_ = "used over " + std::to_string(limits.memory_bytes >> 20U) + " MiB of memory";
         }
         return !process_.has_ended();
+    }
+
+    void count_late_tick() {
+        good_ticks_ = 0;
+        if (std::string place = process_.record().place(); !place.empty()) {
+            late_place_ = std::move(place);
+        }
+        if (++late_ticks_ == setup_.limits.ticks_until_reported) {
+            const std::string text = "was late for " + time_of(late_ticks_) + late_place_;
+            health_.fail({false, text});
+            setup_.log(QUEEN_LOG_WARNING, "the source " + text);
+        }
+    }
+
+    void count_good_tick() {
+        if (++good_ticks_ == setup_.limits.ticks_until_reported) {
+            late_ticks_ = 0;
+            late_place_.clear();
+        }
+        if (good_ticks_ == setup_.limits.ticks_until_recovered) {
+            health_.recover();
+        }
     }
 
     std::string time_of(int ticks) const {
@@ -184,6 +203,7 @@ private:
     SteadyTime next_tick_ = current_time() + setup_.limits.tick;
     std::int64_t ticks_ = 0, good_ticks_ = 0;
     int late_ticks_ = 0;
+    std::string late_place_;
     std::optional<std::int64_t> stopped_at_;
     std::string cause_;       ///< why the child must be killed
     bool is_refused_ = false; ///< `cause_` is the child's own error message
@@ -226,6 +246,10 @@ void Supervisor::run(const std::stop_token& stop) {
             return;
         }
         if (stop.stop_requested()) {
+            if (ending.text != kCleanEnd) {
+                setup_.log(QUEEN_LOG_WARNING,
+                           "while it was being unloaded, the source " + one_line(ending.text));
+            }
             return;
         }
         const bool is_first = failing_since_.load() == SteadyTime::max();

@@ -168,7 +168,7 @@ private:
             put(static_cast<std::uint32_t>(std::string_view(value).size()));
             out_.append(value);
         } else if constexpr (requires { fields(value); }) {
-            std::apply([this](const auto&... each) { (put(each), ...); }, fields(value));
+            std::apply([this](const auto&... each) { (this->put(each), ...); }, fields(value));
         } else if constexpr (requires { value.has_value(); }) {
             put(value.has_value());
             if (value) {
@@ -222,7 +222,7 @@ private:
         } else if constexpr (std::convertible_to<T, std::string_view>) {
             value = take(get<std::uint32_t>());
         } else if constexpr (requires { fields(value); }) {
-            std::apply([this](auto&... each) { (fill(each), ...); }, fields(value));
+            std::apply([this](auto&... each) { (this->fill(each), ...); }, fields(value));
         } else if constexpr (requires { value.has_value(); }) {
             if (get<bool>()) {
                 fill(value.emplace());

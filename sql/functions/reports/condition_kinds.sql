@@ -52,10 +52,12 @@ LANGUAGE sql IMMUTABLE AS $$
     ('source_error', true, '2 minutes', 'The candidate source could not decide about some keys, so they went last '
                                         'or got the default.', 'Fix the script or plugin, and reload.'),
     ('source_crashed', true, '2 minutes', 'The process of a candidate source has died. Until its restart, the other '
-                                          'arm of a split or PostgreSQL selects the jobs.',
+                                          'arm of a split or PostgreSQL selects the jobs. If the source '
+                                          'withholds jobs, they wait for up to 10 s first.',
      'Read the broker''s log. Fix the plugin and reload, or route the queue to another source.'),
-    ('source_late', true, '2 minutes', 'A candidate source has not responded for over a second. Meanwhile, the other '
-                                       'arm of a split or PostgreSQL selects the jobs.',
+    ('source_late', true, '2 minutes', 'A candidate source has been late for over a second. Meanwhile, the other '
+                                       'arm of a split or PostgreSQL selects the jobs. If the source withholds jobs '
+                                       'and is in no split, they wait.',
      'Read the broker''s log. Make the call that it names faster, or give the broker more CPU.'),
     ('experiment_stopped', true, '2 minutes', 'The guard has stopped the experiment of the queue''s route, so arm a '
                                               'serves alone.',
