@@ -18,7 +18,10 @@ void BackgroundTraffic::run(Traffic& traffic) {
         pushed_ = traffic.statistics().pushed;
         delivered_ = traffic.statistics().delivered;
         throttled_ = traffic.statistics().throttled;
+        const std::lock_guard lock(mutex_);
+        last_error_ = traffic.statistics().last_error;
         errors_ = traffic.statistics().errors;
+        failed_requests_ = errors_ - traffic.statistics().ended_leases;
     }
 }
 
@@ -36,6 +39,11 @@ bool BackgroundTraffic::await_progress(Nanoseconds timeout) {
 bool BackgroundTraffic::await_throttling(Nanoseconds timeout) const {
     return test::eventually([this, before = throttled_.load()] { return throttled_ > before; },
                             timeout);
+}
+
+std::string BackgroundTraffic::last_error() const {
+    const std::lock_guard lock(mutex_);
+    return last_error_;
 }
 
 bool BackgroundTraffic::await_error(Nanoseconds timeout) const {

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <future>
+#include <mutex>
 
 namespace queen::bench {
 
@@ -18,7 +19,10 @@ public:
     bool await_progress(Nanoseconds timeout);
     /// Waits for the next response with status 429.
     bool await_throttling(Nanoseconds timeout) const;
-    std::int64_t failed_requests() const { return errors_; }
+    /// Leaves out acks whose leases had ended. Those occur without any fault, because a resent
+    /// transaction can deadlock with the ack of its jobs for as long as a lease lasts.
+    std::int64_t failed_requests() const { return failed_requests_; }
+    std::string last_error() const;
     /// Waits for the next failed request.
     bool await_error(Nanoseconds timeout) const;
 
@@ -27,6 +31,9 @@ private:
 
     std::atomic<bool> stopping_{false}, disconnect_{false};
     std::atomic<std::int64_t> pushed_{0}, delivered_{0}, throttled_{0}, errors_{0};
+    std::atomic<std::int64_t> failed_requests_{0};
+    mutable std::mutex mutex_;
+    std::string last_error_;
     std::future<void> thread_; ///< its destructor joins
 };
 

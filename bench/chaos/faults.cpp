@@ -117,7 +117,8 @@ void disturb_sources(const Injection& fault, int signal, const auto& await_end) 
     await_end(processes);
     fault.traffic.await_progress(30s);
     if (!is_quiet || fault.traffic.failed_requests() > failed) {
-        throw std::runtime_error("requests failed during the fault of an isolated source");
+        throw std::runtime_error("a request failed during the fault of an isolated source: " +
+                                 fault.traffic.last_error());
     }
 }
 

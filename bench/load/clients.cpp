@@ -324,6 +324,7 @@ void Consumer::acked(const Response& response) {
         }
     } else {
         count_error(response); // the lease has ended, so a retry cannot succeed
+        ++context_.statistics.ended_leases;
     }
     --context_.open_batches;
     if (next != std::string_view::npos) {

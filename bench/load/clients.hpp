@@ -20,9 +20,10 @@ struct Statistics {
     std::int64_t withheld = 0;     ///< deliveries that were left out of their batch's ack
     std::int64_t requests = 0;
     std::int64_t empty_pops = 0;
-    std::int64_t errors = 0;    ///< failed requests
-    std::int64_t throttled = 0; ///< those of them with status 429
-    std::int64_t unsent = 0;    ///< fixed-rate pushes that were overdue when the run ended
+    std::int64_t errors = 0;       ///< failed requests
+    std::int64_t throttled = 0;    ///< those of them with status 429
+    std::int64_t ended_leases = 0; ///< those of them that are acks after the end of a lease
+    std::int64_t unsent = 0;       ///< fixed-rate pushes that were overdue when the run ended
     std::string last_error;
     Latencies push, pop, ack;
     Latencies end_to_end; ///< from when a push was due until the last stage received it
