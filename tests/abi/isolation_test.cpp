@@ -178,8 +178,13 @@ TEST_F(Isolation, AHungSourceIsLateAndThenKilled) {
 TEST_F(Isolation, ManyShortDelaysAddUp) {
     config_.isolation.reply_timeout = 10ms;
     start();
+    std::map<std::string, double> known;
+    ASSERT_TRUE(eventually([&] { return (known = figures(*source_)).contains("pid"); }));
+    const auto pid = static_cast<pid_t>(known.at("pid"));
     EXPECT_TRUE(eventually([&] {
-        take("dawdle");
+        ::kill(pid, SIGSTOP);
+        take();
+        ::kill(pid, SIGCONT);
         return health_->recent_failure().has_value();
     }));
     EXPECT_THAT(health_->last_failure().value_or(SourceHealth::Failure{}).text,

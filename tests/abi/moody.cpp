@@ -2,7 +2,6 @@
 // fault for it to commit. Otherwise it offers what it has been passed, so that a test can read it.
 #include <queen/plugin/entry.hpp>
 
-#include <poll.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -35,8 +34,6 @@ void misbehave(std::string_view fault) {
         for (int line = 0; line < 10'000; ++line) {
             std::puts("chatter\x1b");
         }
-    } else if (fault == "dawdle") {
-        ::poll(nullptr, 0, 30);
     } else if (fault == "leak") {
         static std::list<std::string> leaked;
         leaked.emplace_back(std::size_t{512} << 20U, 'x');

@@ -114,7 +114,8 @@ function Schedule({ results, serving }: { results: Results; serving?: string }) 
       {guard && !stopped && ' The guard stops B if it is clearly worse.'}
       {results.truncated && ' Some groups are not measured, because the experiment has too many.'}
       {results.customersTruncated && ' Some customers are not judged, because the experiment has too many.'}
-      {results.leftOutPairs > 0 && ` Pairs of periods that are left out because an arm was dead: ${results.leftOutPairs}.`}
+      {results.leftOutPairs > 0 &&
+        ` Pairs of periods that are left out because an arm was dead: ${results.leftOutPairs}.`}
     </p>
   );
 }

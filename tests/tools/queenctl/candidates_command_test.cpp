@@ -42,6 +42,7 @@ TEST(CandidatesCommand, ShowsTheSourcesSideBySide) {
         "id                           queen.hotlist          queen.sqlscan\n"
         "version                              1.0.0                  0.9.0\n"
         "state                               loaded                 paused\n"
+        "isolated                                no                     no\n"
         "faults                                   -  slow_call 3, paused 1\n"
         "starved partitions                       0                      5\n"
         "rings                                    2\n"
