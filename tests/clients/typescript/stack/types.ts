@@ -3,7 +3,7 @@ import type { NodePgDatabase } from 'drizzle-orm/node-postgres';
 import type { Knex } from 'knex';
 import type { Transaction } from 'kysely' with { 'resolution-mode': 'import' };
 import type { TransactionSql } from 'postgres' with { 'resolution-mode': 'import' };
-import { App, type Job, type JobHandle, type SqlConnection, type Task } from 'queen-broker';
+import { App, type Job, type JobHandle, type RunningJob, type SqlConnection, type Task } from 'queen-broker';
 import { capture } from 'queen-broker/testing';
 import { z } from 'zod';
 
@@ -70,7 +70,8 @@ export const found: Promise<number | null> = job.step('find', () => [1].at(1));
 export const missing: Promise<number | undefined> = job.step('find', () => [1].at(1));
 export const map: Promise<Map<string, number>> = job.step('map', () => new Map<string, number>());
 export const set: Promise<Set<string>> = job.step('set', () => new Set([new Date()]));
-export const both: Promise<{ one: number; vote: { topic: 'vote' } }> = job.all('both', {
+declare const running: RunningJob;
+export const both: Promise<{ one: number; vote: { topic: 'vote' } }> = running.all('both', {
   one: () => job.step('one', () => 1),
   vote: () => job.receive('vote', 'vote'),
 });
