@@ -4,7 +4,7 @@
 #include "base/repeat.hpp"
 #include "base/text/text.hpp"
 #include "model/hash.hpp"
-#include "model/names.hpp"
+#include "model/scope_keys.hpp"
 #include "store/database.hpp"
 
 #include <algorithm>
@@ -49,8 +49,7 @@ double fair_part(double demand, std::span<const double> others) {
 }
 
 double ClusterShares::part(const plugin::Scope& scope, std::string_view name, double demand) {
-    std::string key(scope.queue.key);
-    key.append(1, kKeySeparator).append(scope.group).append(1, kKeySeparator).append(name);
+    std::string key = key_of_share(scope, name);
     const std::lock_guard lock(mutex_);
     const double equal = 1.0 / static_cast<double>(brokers_);
     if (!(demand > 0)) {

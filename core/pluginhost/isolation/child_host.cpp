@@ -1,6 +1,6 @@
 #include "pluginhost/isolation/child_host.hpp"
 
-#include "model/names.hpp"
+#include "model/scope_keys.hpp"
 
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -13,11 +13,6 @@ namespace {
 
 /// Clients choose the names of shares.
 constexpr std::size_t kMaxShares = 200'000;
-
-std::string share_key(const plugin::Scope& scope, std::string_view name) {
-    return std::string(scope.queue.key) + kKeySeparator + std::string(scope.group) + kKeySeparator +
-           std::string(name);
-}
 
 } // namespace
 
@@ -68,7 +63,7 @@ void ChildHost::flush() {
 double ChildHost::cluster_share(const plugin::Scope& scope, std::string_view name, double demand) {
     emit(Kind::share_wanted, scope, name, demand);
     const std::lock_guard lock(mutex_);
-    const auto known = shares_.find(share_key(scope, name));
+    const auto known = shares_.find(key_of_share(scope, name));
     return known != shares_.end() ? known->second : first_share_;
 }
 
@@ -77,7 +72,7 @@ void ChildHost::grant_share(const plugin::Scope& scope, std::string_view name, d
     if (shares_.size() >= kMaxShares) {
         shares_.clear();
     }
-    if (shares_.insert_or_assign(share_key(scope, name), share).second) {
+    if (shares_.insert_or_assign(key_of_share(scope, name), share).second) {
         first_share_ = share;
     }
 }

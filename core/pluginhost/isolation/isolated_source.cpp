@@ -1,6 +1,7 @@
 #include "pluginhost/isolation/isolated_source.hpp"
 
 #include "model/names.hpp"
+#include "model/scope_keys.hpp"
 
 namespace queen::pluginhost::isolation {
 namespace {
@@ -21,10 +22,6 @@ struct NumberedCookie final : plugin::Cookie {
     explicit NumberedCookie(std::uint64_t take) : number(take) {}
     std::uint64_t number;
 };
-
-std::string key_of(const Scope& scope) {
-    return std::string(scope.queue.key).append(1, kKeySeparator).append(scope.group);
-}
 
 GuardCounters sum_of(GuardCounters earlier, const GuardCounters& latest) {
     for (std::size_t kind = 0; kind < kFaultKinds; ++kind) {
@@ -89,7 +86,7 @@ void IsolatedSource::remember(std::string scope_key, const Readiness& readiness)
 }
 
 Readiness IsolatedSource::peek(const Scope& scope) {
-    std::string key = key_of(scope);
+    std::string key = key_of_scope(scope);
     {
         const std::lock_guard lock(mutex_);
         if (const auto known = ready_.find(key);
@@ -144,13 +141,13 @@ plugin::Selection IsolatedSource::take(const plugin::Take& take, plugin::Names& 
         if (number != 0) {
             channel().tell(Kind::settle, number, std::span<const plugin::Verdict>());
         }
-        remember(key_of(take.scope), {});
+        remember(key_of_scope(take.scope), {});
         // The queue has a condition for the failure, and needs none for its weights.
         return {.pick = holds_jobs_back() ? plugin::Pick::none : plugin::Pick::scan,
                 .cookie = nullptr,
                 .uses_weights = true};
     }
-    remember(key_of(take.scope), taken.readiness);
+    remember(key_of_scope(take.scope), taken.readiness);
     for (const auto& [partition, token, count] : taken.offers) {
         count ? out.add_counted(partition, token, *count) : out.add(partition, token);
     }
