@@ -101,6 +101,16 @@ CREATE TYPE batch_visits AS (
     consumes boolean                            -- a pop has auto-ack
 );
 
+CREATE TYPE broker_route AS (
+    name text,
+    digest text,                                -- of the route's text and the content of its sources
+    tenant text,                                -- null for all
+    pattern text,                               -- null for the sources of queues without a route
+    source_b text,                              -- null unless it is a split, like the next field
+    stop text,
+    experiment text
+);
+
 CREATE TYPE candidate AS (
     queue text,
     partition text
@@ -862,6 +872,14 @@ CREATE TABLE broker_minutes (
     PRIMARY KEY (minute, process)
 ) WITH (vacuum_truncate=false);
 
+CREATE TABLE broker_routes (
+    process uuid NOT NULL,
+    server_id text NOT NULL,
+    routes jsonb,                               -- An array of broker_route, in their order; null once it has stopped
+    seen_at timestamp with time zone NOT NULL,
+    PRIMARY KEY (process)
+) WITH (vacuum_truncate=false);
+
 CREATE TABLE brokers (
     process uuid NOT NULL,
     seen_at timestamp with time zone NOT NULL,
@@ -961,6 +979,17 @@ CREATE TABLE demands (
 ) WITH (fillfactor=50,
         vacuum_truncate=false);
 
+CREATE TABLE experiment_counts (
+    experiment text NOT NULL,
+    pair bigint NOT NULL,
+    batch uuid NOT NULL,
+    n integer NOT NULL,
+    tenant_id uuid NOT NULL,
+    counts text NOT NULL,                       -- JSON: what one broker has counted for one group, until it is judged
+    FOREIGN KEY (experiment) REFERENCES experiments(id) ON DELETE CASCADE,
+    PRIMARY KEY (experiment, pair, batch, n)
+) WITH (vacuum_truncate=false);
+
 CREATE TABLE experiment_gains (
     subject bytea NOT NULL,                     -- a hash of the route and the group
     process uuid NOT NULL,
@@ -969,6 +998,27 @@ CREATE TABLE experiment_gains (
     PRIMARY KEY (subject, process)
 ) WITH (fillfactor=50,
         vacuum_truncate=false);
+
+CREATE TABLE experiment_totals (
+    experiment text NOT NULL,
+    n integer NOT NULL,
+    tenant_id uuid NOT NULL,
+    totals text NOT NULL,                       -- JSON: the sums of one group over all judged pairs
+    FOREIGN KEY (experiment) REFERENCES experiments(id) ON DELETE CASCADE,
+    PRIMARY KEY (experiment, n)
+) WITH (vacuum_truncate=false);
+
+CREATE TABLE experiments (
+    id text NOT NULL,
+    stop text NOT NULL,
+    started_at timestamp with time zone NOT NULL,
+    seen_at timestamp with time zone NOT NULL,  -- When a broker last had its route, to within an hour
+    judged_pair bigint NOT NULL DEFAULT '-1'::integer,  -- The last pair of periods in experiment_totals
+    left_out_pairs bigint[] NOT NULL DEFAULT '{}'::bigint[],  -- The later pairs in which an arm was dead
+    omissions text NOT NULL DEFAULT '[]'::text,
+    last_without_all timestamp with time zone,  -- When a live broker was last seen without its route
+    PRIMARY KEY (id)
+) WITH (vacuum_truncate=false);
 
 CREATE TABLE freed_partitions (
     at timestamp with time zone NOT NULL,

@@ -431,6 +431,7 @@ cases:
   - request: POST /api/v1/system/maintenance {"enabled":false}
   - request: POST /api/v1/system/maintenance/pop {"enabled":false}
   - request: POST /api/v1/system/reload
+  - {request: DELETE /api/v1/system/stops/none, expect: '404'}
 
   # These leave queues behind, so they come late.
   - variant: new queues

@@ -12,7 +12,6 @@
 #include "broker/ack/ack_registry.hpp"
 #include "broker/analytics/recorder.hpp"
 #include "broker/candidates/cluster_shares.hpp"
-#include "broker/candidates/experiment_guard.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/claims/consumer_batches.hpp"
 #include "broker/dead_letters/replay.hpp"
@@ -27,6 +26,7 @@
 #include "broker/meshes.hpp"
 #include "broker/messages/dead_letters.hpp"
 #include "broker/messages/message_browser.hpp"
+#include "broker/peers/cluster_routes.hpp"
 #include "broker/peers/missed_hints.hpp"
 #include "broker/peers/peer_hints.hpp"
 #include "broker/peers/peer_writes.hpp"
@@ -104,7 +104,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     make_metrics();
     make_routes();
     read_switches();
-    guard_experiments();
+    share_routes();
     if (auto started = queen::start(spool->start()).get(); !started) {
         return started;
     }
@@ -162,6 +162,7 @@ Result<std::unique_ptr<BrokerApp>> BrokerApp::start(const settings::Loaded& load
             return fail(Errc::shutting_down, "stopped before it was ready");
         }
         if (!done) {
+            app->stop(kLastCalls); // it may have told the other brokers that it is running
             return fail(std::move(done).error());
         }
     }
@@ -200,7 +201,7 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     parts.event_job.stop();
     parts.checks_job.stop();
     parts.cluster_shares_job.stop();
-    parts.experiment_guard_job.stop();
+    parts.cluster_routes_job.stop();
     parts.peer_writes_job.stop();
     parts.relay_job.stop(std::min(grace, kLastCalls)); // its last batch is announced to the peers
     if (parts.peer_hints) {
@@ -209,6 +210,9 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     }
     if (parts.front) {
         parts.front->stop(grace);
+    }
+    if (parts.cluster_routes) { // its last counts include the requests that have just ended
+        queen::start(parts.cluster_routes->leave()).wait_for(std::min(grace, kLastCalls));
     }
     if (parts.spool) {
         queen::start(parts.spool->stop()).wait_for(std::min(grace, kLastCalls));

@@ -39,6 +39,7 @@ public:
         const store::StatementCounters& statements;
         std::function<http::FrontStatistics()> front;
         std::function<void(metrics::Page&)> limits; ///< of the disk, responses and the log
+        std::function<std::size_t()> differing_routes;
     };
     /// @param log takes the lines of the rate watch
     BrokerMetrics(Parts parts, Ticker& ticker, Workers& workers, const Clock& clock,

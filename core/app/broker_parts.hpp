@@ -34,7 +34,6 @@ class DeadLetterBrowser;
 class DedupCache;
 class Encryption;
 struct Engine;
-class ExperimentGuard;
 class Fetcher;
 class FiringMetrics;
 class GroupCommit;
@@ -45,6 +44,7 @@ class MissedHints;
 class Moves;
 class Parking;
 class PeerHints;
+class ClusterRoutes;
 class ClusterShares;
 class EventReporter;
 class PeerWrites;
@@ -125,7 +125,7 @@ struct BrokerApp::Parts {
     /// @return the error of each mesh that failed to start
     std::vector<std::string> open_meshes();
     void read_switches();
-    void guard_experiments();
+    void share_routes();
     void start_recording();
     void route_sources(const settings::Settings& wanted);
     void log_plugins() const;
@@ -156,8 +156,8 @@ struct BrokerApp::Parts {
     std::unique_ptr<PluginServices> plugin_services;
     std::unique_ptr<pluginhost::PluginHost> plugins;
     std::unique_ptr<broker::Sources> sources;
-    std::unique_ptr<broker::ExperimentGuard> experiment_guard;
-    BackgroundJob experiment_guard_job;
+    std::unique_ptr<broker::ClusterRoutes> cluster_routes;
+    BackgroundJob cluster_routes_job;
     std::unique_ptr<broker::Meshes> meshes;
     std::shared_ptr<ssl_ctx_st> tls;      ///< until the HTTP server takes it; null: plain HTTP
     std::shared_ptr<const Cipher> cipher; ///< null: no key

@@ -1,6 +1,7 @@
 #include "app/candidates_report.hpp"
 
 #include "app/experiment_report.hpp"
+#include "base/json/fields.hpp"
 #include "base/text/text.hpp"
 #include "broker/candidates/canary_history.hpp"
 #include "broker/candidates/counted_source.hpp"
@@ -92,9 +93,9 @@ void write_route(json::Writer& writer, const broker::Sources::Route& route) {
         write_arm(writer, "a", *route.a, 100 - route.percent);
         write_arm(writer, "b", *route.b, route.percent);
         writer.end_array().key("mode").string(route.a->experiment ? "experiment" : "canary");
+        write_stop(writer.key("stopped"), *route.a->stop);
         if (route.a->experiment) {
-            write_experiment(writer.key("experiment"), *route.a->experiment,
-                             {route.a->name, route.b->name}, SystemClock::wall());
+            write_experiment(writer.key("experiment"), route);
         }
     } else {
         writer.key("source").string(route.a->name);
@@ -155,7 +156,8 @@ void write_plugin(json::Writer& writer, const pluginhost::PluginStatus& status,
 }
 
 void write_candidates(json::Writer& writer, const broker::Sources::Table& sources,
-                      const std::vector<pluginhost::PluginStatus>& plugins) {
+                      const std::vector<pluginhost::PluginStatus>& plugins,
+                      const std::vector<broker::ClusterRoutes::Warning>& warnings) {
     writer.begin_object().key("default").string(sources.fallback->name);
     writer.key("keyed").string(sources.keyed->name);
     writer.key("sources").begin_array();
@@ -169,6 +171,13 @@ void write_candidates(json::Writer& writer, const broker::Sources::Table& source
     writer.end_array().key("routes").begin_array();
     for (const auto& route : sources.routes) {
         write_route(writer, route);
+    }
+    writer.end_array().key("differences").begin_array();
+    for (const auto& [difference, since] : warnings) {
+        writer.begin_object().key("route").string(difference.route);
+        json::write_fields(writer.key("brokers"), difference.brokers);
+        writer.key("since").string(format_micros(since));
+        writer.key("message").string(describe(difference)).end_object();
     }
     writer.end_array().end_object();
 }

@@ -1,6 +1,7 @@
 #pragma once
 #include "base/json/json.hpp"
 #include "broker/candidates/sources.hpp"
+#include "broker/peers/cluster_routes.hpp"
 #include "pluginhost/plugin_host.hpp"
 
 #include <optional>
@@ -30,7 +31,8 @@ private:
 /// The response of GET /api/v1/system/candidates; see openapi.json.
 /// @thread any but the network's: it calls plugins
 void write_candidates(json::Writer& writer, const broker::Sources::Table& sources,
-                      const std::vector<pluginhost::PluginStatus>& plugins);
+                      const std::vector<pluginhost::PluginStatus>& plugins,
+                      const std::vector<broker::ClusterRoutes::Warning>& warnings);
 
 /// What became of each plugin, and what it did wrong since: the value of `plugins` in GET /status.
 void write_status(json::Writer& writer, const std::vector<pluginhost::PluginStatus>& plugins);

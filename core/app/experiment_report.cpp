@@ -1,22 +1,26 @@
 #include "app/experiment_report.hpp"
 
 #include "base/text/text.hpp"
-#include "broker/candidates/experiment_guard.hpp"
-#include "broker/candidates/experiment_verdict.hpp"
+#include "broker/experiments/experiment.hpp"
+#include "broker/experiments/guard.hpp"
+
+#include <ranges>
 
 namespace queen::app {
 namespace {
 
-using broker::Experiment;
+using broker::kExperimentMetrics;
 using Seconds = std::chrono::duration<double>;
 
 constexpr std::array kArms{"a", "b"};
+/// In a backlog, thousands of customers can miss their target.
+constexpr std::size_t kMaxUndecided = 100;
 
 void write_verdict(json::Writer& writer, const broker::ExperimentVerdict& verdict) {
     writer.key("outcome").string(to_string(verdict.outcome)).key("verdict").string(verdict.text);
 }
 
-void write_metric(json::Writer& writer, const Experiment::Metric& metric,
+void write_metric(json::Writer& writer, const broker::ExperimentMetric& metric,
                   const PairedSamples& samples, const Difference& difference) {
     writer.key(metric.key).begin_object();
     writer.key("name").string(difference.metric).key("unit").string(metric.unit);
@@ -37,7 +41,7 @@ void write_metric(json::Writer& writer, const Experiment::Metric& metric,
     writer.end_object();
 }
 
-void write_customers(json::Writer& writer, const Experiment::Customers& customers) {
+void write_customers(json::Writer& writer, const broker::ListedCustomers& customers) {
     std::array<double, 2> totals{};
     for (const auto& [prefix, arms] : customers) {
         totals = {totals[0] + arms[0].messages, totals[1] + arms[1].messages};
@@ -60,11 +64,12 @@ void write_customers(json::Writer& writer, const Experiment::Customers& customer
     writer.end_array();
 }
 
-void write_worse(json::Writer& writer, std::span<const broker::MissedTarget> worse) {
+void write_missed(json::Writer& writer, std::span<const broker::MissedTarget> targets) {
     writer.begin_array();
-    for (const broker::MissedTarget& missed : worse) {
+    for (const broker::MissedTarget& missed : targets) {
         writer.begin_object().key("customer").string(missed.customer);
         writer.key("target").string(missed.target).key("arm").string(kArms.at(missed.arm));
+        writer.key("missedByBoth").boolean(missed.by_both);
         for (const std::size_t arm : {0U, 1U}) {
             writer.key(kArms[arm]).begin_object().key("jobs").integer(missed.totals.at(arm).jobs);
             writer.key("late").integer(missed.totals.at(arm).late);
@@ -75,61 +80,72 @@ void write_worse(json::Writer& writer, std::span<const broker::MissedTarget> wor
     writer.end_array();
 }
 
-/// A stop decides the verdict, because other brokers, and this one before a restart, have found it.
-void write_stop(json::Writer& writer, const broker::ExperimentStop& stop) {
-    using Outcome = broker::ExperimentVerdict::Outcome;
-    write_verdict(writer, {stop.mixed ? Outcome::mixed : Outcome::a, broker::describe(stop)});
-    writer.key("stopped").begin_object().key("at").string(format_micros(stop.at));
-    writer.key("tenant").string(stop.tenant).key("queue").string(stop.queue);
-    writer.key("reason").string(stop.reason).end_object();
-}
-
-void write_targets(json::Writer& writer, const Experiment::Results& results) {
+void write_targets(json::Writer& writer, const broker::Criterion& criterion) {
     writer.key("targets").begin_array();
-    for (const settings::WaitTarget& target : results.criterion.targets) {
+    for (const settings::WaitTarget& target : criterion.targets) {
         writer.string(target.text);
     }
-    writer.end_array().key("guard").boolean(results.criterion.guard);
-    writer.key("customersTruncated").boolean(results.customers_truncated);
+    writer.end_array().key("guard").boolean(criterion.guard);
 }
 
-void write_group(json::Writer& writer, const Experiment::GroupSamples& group,
-                 const broker::GroupAnalysis& analysis) {
-    writer.begin_object().key("tenant").string(group.tenant);
-    writer.key("queue").string(group.queue).key("group").string(group.group);
-    writer.key("pairs").integer(static_cast<std::int64_t>(group.samples.front().size()));
-    write_verdict(writer, analysis.verdict);
+void write_group(json::Writer& writer, const broker::GroupAnalysis& group) {
+    const auto& [tenant, queue, name] = group.key;
+    const broker::GroupTotals& totals = *group.totals;
+    writer.begin_object().key("tenant").string(tenant);
+    writer.key("queue").string(queue).key("group").string(name);
+    writer.key("pairs").integer(static_cast<std::int64_t>(totals.pairs));
+    write_verdict(writer, group.verdict);
     writer.key("metrics").begin_object();
-    for (std::size_t i = 0; i < Experiment::kMetrics.size(); ++i) {
-        write_metric(writer, Experiment::kMetrics[i], group.samples[i], analysis.differences[i]);
+    for (const auto& [metric, samples, difference] :
+         std::views::zip(kExperimentMetrics, totals.samples, group.differences)) {
+        write_metric(writer, metric, samples, difference);
     }
-    write_customers(writer.end_object().key("prefixes"), group.customers);
-    writer.key("judgedCustomers").integer(static_cast<std::int64_t>(group.judged));
-    write_worse(writer.key("worseFor"), group.worse);
-    writer.end_object();
+    write_customers(writer.end_object().key("prefixes"), totals.customers);
+    writer.key("judgedCustomers").integer(static_cast<std::int64_t>(totals.tally.customers()));
+    write_missed(writer.key("worseFor"), group.worse);
+    write_missed(writer.key("undecided"), group.undecided | std::views::take(kMaxUndecided));
+    writer.key("undecidedCount").integer(std::ssize(group.undecided)).end_object();
 }
 
 } // namespace
 
-void write_experiment(json::Writer& writer, Experiment& experiment,
-                      const std::array<std::string, 2>& sources, WallTime now) {
-    const Experiment::Results results = experiment.results(now);
-    const broker::ExperimentAnalysis analysis = broker::analyze(results, sources);
-    writer.begin_object().key("startedAt").string(format_micros(experiment.start()));
-    writer.key("periodSeconds").number(Seconds(experiment.period()).count());
-    writer.key("discardedSeconds").number(Seconds(experiment.discarded()).count());
-    writer.key("serving").string(kArms[experiment.arm_at(now)]);
-    if (const broker::ExperimentStop* stop = experiment.stop()) {
-        write_stop(writer, *stop);
-    } else {
-        write_verdict(writer, analysis.verdict);
-        writer.key("stopped").null();
+void write_stop(json::Writer& writer, const broker::SplitStop& split) {
+    const auto stop = split.get();
+    if (!stop) {
+        writer.null();
+        return;
     }
-    write_targets(writer, results);
-    writer.key("leftOutPairs").integer(results.left_out_pairs);
-    writer.key("truncated").boolean(results.truncated).key("groups").begin_array();
-    for (std::size_t i = 0; i < results.groups.size(); ++i) {
-        write_group(writer, results.groups[i], analysis.groups[i]);
+    writer.begin_object().key("id").string(split.id()).key("at").string(format_micros(stop->at));
+    writer.key("tenant").string(stop->tenant).key("queue").string(stop->queue);
+    writer.key("reason").string(stop->reason).end_object();
+}
+
+void write_experiment(json::Writer& writer, const broker::Sources::Route& route) {
+    using Outcome = broker::ExperimentVerdict::Outcome;
+    const broker::Experiment& experiment = *route.a->experiment;
+    const auto& [schedule, criterion] = experiment.design();
+    const broker::Experiment::State state = experiment.state();
+    const broker::ExperimentAnalysis analysis = broker::analyze(
+        *state.totals, criterion, {route.a->name, route.b->name}, state.has_all_brokers);
+    const WallTime now = experiment.now();
+    writer.begin_object().key("startedAt").string(format_micros(state.start.value_or(now)));
+    writer.key("periodSeconds").number(Seconds(schedule.period()).count());
+    writer.key("discardedSeconds").number(Seconds(schedule.discarded()).count());
+    writer.key("serving").string(kArms.at(route.a->is_compared() ? schedule.arm_at(now) : 0));
+    // A stop decides the verdict, because it may come from an earlier experiment with this arm.
+    const auto stop = route.a->stop->get();
+    write_verdict(writer, stop
+                              ? broker::ExperimentVerdict{stop->mixed ? Outcome::mixed : Outcome::a,
+                                                          describe(*stop, route.b->name)}
+                              : analysis.verdict);
+    write_stop(writer.key("stopped"), *route.a->stop);
+    write_targets(writer, criterion);
+    const broker::Omissions& omissions = state.totals->omissions;
+    writer.key("customersTruncated").boolean(omissions.customers);
+    writer.key("leftOutPairs").integer(omissions.pairs);
+    writer.key("truncated").boolean(omissions.groups).key("groups").begin_array();
+    for (const broker::GroupAnalysis& group : analysis.groups) {
+        write_group(writer, group);
     }
     writer.end_array().end_object();
 }

@@ -1,19 +1,13 @@
 #pragma once
-#include "base/clock.hpp"
 #include "base/json/json.hpp"
-
-#include <array>
-#include <string>
-
-namespace queen::broker {
-class Experiment;
-}
+#include "broker/candidates/sources.hpp"
 
 namespace queen::app {
 
 /// The value of `experiment` in GET /api/v1/system/candidates; see docs/strategies/routing.md.
-/// @param sources the names of the sources of arms a and b
-void write_experiment(json::Writer& writer, broker::Experiment& experiment,
-                      const std::array<std::string, 2>& sources, WallTime now);
+void write_experiment(json::Writer& writer, const broker::Sources::Route& route);
+
+/// The value of `stopped` there.
+void write_stop(json::Writer& writer, const broker::SplitStop& split);
 
 } // namespace queen::app

@@ -2,10 +2,12 @@
 #include "app/broker_parts.hpp"
 #include "app/config_check.hpp"
 #include "auth/tls_context.hpp"
-#include "base/json/json.hpp"
+#include "base/await.hpp"
+#include "base/json/fields.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/long_polling/parking.hpp"
 #include "broker/meshes.hpp"
+#include "broker/peers/cluster_routes.hpp"
 #include "broker/peers/missed_hints.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/timers/active_driver.hpp"
@@ -28,6 +30,8 @@ constexpr std::string_view kReloadable[] = {"candidates.", "plugins.", "plugin_f
 
 /// A guess. A timer driver that needs longer to stop finishes in the background.
 constexpr std::chrono::seconds kDriverStopTimeout{2};
+/// A reload must not hang in an outage of the database. The next round then makes up for it.
+constexpr std::chrono::seconds kAnnounceTimeout{2};
 
 Poco::Logger& reload_logger() {
     return Poco::Logger::get("queend");
@@ -55,7 +59,17 @@ std::unexpected<Error> reject(const settings::Problems& problems) {
 struct Report {
     std::vector<Change> applied, restart_required;
     std::vector<std::string> warnings;
+    std::optional<broker::ClusterRoutes::Others> others{};
 };
+
+std::optional<broker::ClusterRoutes::Others> announce(broker::ClusterRoutes& routes) {
+    auto announced = queen::start(routes.announce());
+    if (announced.wait_for(kAnnounceTimeout) != std::future_status::ready) {
+        return std::nullopt;
+    }
+    const auto others = announced.get();
+    return others ? std::optional(*others) : std::nullopt;
+}
 
 void log_report(const Report& report) {
     const auto describe = [](const Change& change) {
@@ -95,7 +109,15 @@ std::string to_json(const Report& report) {
     for (const auto& warning : report.warnings) {
         writer.string(warning);
     }
-    writer.end_array().end_object();
+    writer.end_array().key("otherBrokers");
+    if (report.others) {
+        writer.begin_object().key("count").integer(static_cast<std::int64_t>(report.others->count));
+        json::write_fields(writer.key("differing"), report.others->differing);
+        writer.end_object();
+    } else {
+        writer.null();
+    }
+    writer.end_object();
     return text;
 }
 
@@ -109,6 +131,7 @@ void BrokerApp::Parts::route_sources(const settings::Settings& wanted) {
         entries.push_back({std::move(loaded.name), std::move(loaded.source),
                            configured.path.substr(configured.path.rfind('/') + 1)});
         entries.back().health = std::move(loaded.health);
+        entries.back().content = std::move(loaded.content);
         for (const auto& [name, value] : configured.options) {
             entries.back().options.emplace_back(name, value.text);
         }
@@ -184,7 +207,7 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     const auto reloadable = [&](const std::string& option) {
         return option.starts_with("tls.") ? renews_tls : is_reloadable(option);
     };
-    Report report{{}, {}, loaded->warnings};
+    Report report{{}, {}, loaded->warnings, announce(*cluster_routes)};
     std::ranges::copy(findings.warnings, std::back_inserter(report.warnings));
     for (const auto& error : mesh_errors) {
         report.warnings.push_back(error + "; the broker runs without it until the next reload");

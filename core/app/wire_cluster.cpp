@@ -2,12 +2,12 @@
 #include "app/broker_parts.hpp"
 #include "app/plugin_services.hpp"
 #include "base/await.hpp"
-#include "broker/candidates/experiment_guard.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/groups/cursor_changes.hpp"
 #include "broker/long_polling/announce.hpp"
 #include "broker/long_polling/parking.hpp"
 #include "broker/meshes.hpp"
+#include "broker/peers/cluster_routes.hpp"
 #include "broker/peers/missed_hints.hpp"
 #include "broker/peers/peer_hints.hpp"
 #include "broker/peers/peer_writes.hpp"
@@ -50,14 +50,19 @@ void BrokerApp::Parts::read_switches() {
     switches_job.start(switches->run(switches_job.token()));
 }
 
-void BrokerApp::Parts::guard_experiments() {
-    const auto stopped = [this](const std::string& line) {
-        Poco::Logger::get("queend").warning(line);
+/// Runs before the first request, so that the splits serve with both arms from the start. If the
+/// first round fails, they use arm a until one succeeds.
+void BrokerApp::Parts::share_routes() {
+    const auto warn = [](const std::string& line) { Poco::Logger::get("queend").warning(line); };
+    const auto stop_changed = [this, warn](const std::string& line) {
+        warn(line);
         parking->wake_each_scope(); // arm b may have parked pops for a long time
     };
-    experiment_guard = std::make_unique<broker::ExperimentGuard>(*database, *sources, stopped);
-    experiment_guard_job.start(
-        experiment_guard->run(*ticker, *executor, clock, experiment_guard_job.token()));
+    cluster_routes = std::make_unique<broker::ClusterRoutes>(broker::ClusterRoutes::Dependencies{
+        *database, *sources, *ticker, *executor, clock, peer_writes->process(), settings.server_id,
+        warn, stop_changed});
+    queen::start(cluster_routes->announce()).wait();
+    cluster_routes_job.start(cluster_routes->run(cluster_routes_job.token()));
 }
 
 /// Runs before a mesh can receive hints.

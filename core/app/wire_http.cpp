@@ -84,36 +84,37 @@ void BrokerApp::Parts::make_metrics() {
         return pool;
     };
     metrics = std::make_unique<BrokerMetrics>(
-        BrokerMetrics::Parts{.activity = activity,
-                             .parking = *parking,
-                             .switches = *switches,
-                             .spool = *spool,
-                             .relay = *relay,
-                             .segment_cache = *segment_cache,
-                             .ack_registry = ack_registry.get(),
-                             .dedup = dedup.get(),
-                             .sources = *sources,
-                             .meshes = *meshes,
-                             .peer_hints = *peer_hints,
-                             .reseeds = [this] { return plugin_services->reseeds(); },
-                             .plugins = [this] { return plugins->status(); },
-                             .tasks = [this] { return scheduler->stats(); },
-                             .retention = [this] { return retention->stats(); },
-                             .timers =
-                                 [this](metrics::Page& page) {
-                                     if (const auto driver = timer_driver->get()) {
-                                         collect_timers(page, *firing_metrics, *driver);
-                                     }
-                                 },
-                             .permits = permits,
-                             .executor = admission,
-                             .statements = database->statements(),
-                             .front = [this] { return front->statistics(); },
-                             .limits =
-                                 [this](metrics::Page& page) {
-                                     collect_limits(page, disk->status(), responses.sending(),
-                                                    dropped_log_lines());
-                                 }},
+        BrokerMetrics::Parts{
+            .activity = activity,
+            .parking = *parking,
+            .switches = *switches,
+            .spool = *spool,
+            .relay = *relay,
+            .segment_cache = *segment_cache,
+            .ack_registry = ack_registry.get(),
+            .dedup = dedup.get(),
+            .sources = *sources,
+            .meshes = *meshes,
+            .peer_hints = *peer_hints,
+            .reseeds = [this] { return plugin_services->reseeds(); },
+            .plugins = [this] { return plugins->status(); },
+            .tasks = [this] { return scheduler->stats(); },
+            .retention = [this] { return retention->stats(); },
+            .timers =
+                [this](metrics::Page& page) {
+                    if (const auto driver = timer_driver->get()) {
+                        collect_timers(page, *firing_metrics, *driver);
+                    }
+                },
+            .permits = permits,
+            .executor = admission,
+            .statements = database->statements(),
+            .front = [this] { return front->statistics(); },
+            .limits =
+                [this](metrics::Page& page) {
+                    collect_limits(page, disk->status(), responses.sending(), dropped_log_lines());
+                },
+            .differing_routes = [this] { return cluster_routes->warnings().size(); }},
         *ticker, *executor, clock,
         [](const std::string& line) { Poco::Logger::get("metrics").information(line); });
 }
@@ -170,8 +171,10 @@ void BrokerApp::Parts::make_routes() {
         .plugins = [this](json::Writer& writer) { write_status(writer, plugins->status()); },
         .candidates =
             [this](json::Writer& writer) {
-                write_candidates(writer, *sources->table(), plugins->status());
+                write_candidates(writer, *sources->table(), plugins->status(),
+                                 cluster_routes->warnings());
             },
+        .lift_stop = [this](std::string id) { return cluster_routes->lift(std::move(id)); },
         .reload =
             [this] {
                 return suspend<Result<std::string>>(

@@ -6,6 +6,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <tuple>
 
 namespace queen {
 
@@ -30,6 +31,11 @@ public:
     /// the interval ever misses the true ratio is at most `risk`.
     /// @return nothing also if the pairs are too few for a finite interval
     std::optional<Estimate> sequential_ratio(double risk) const;
+
+    /// A stored format; see json/fields.hpp.
+    auto fields(this auto& self) {
+        return std::tie(self.size_, self.sums_, self.squares_, self.products_);
+    }
 
 private:
     std::optional<Estimate> ratio_within(double standard_errors) const;

@@ -10,14 +10,18 @@ queen_library(broker
     candidates/canary_history.cpp
     candidates/cluster_shares.cpp
     candidates/counted_source.cpp
-    candidates/experiment.cpp
-    candidates/experiment_guard.cpp
-    candidates/experiment_verdict.cpp
     candidates/reseed.cpp
     candidates/reseed_pages.cpp
     candidates/selection.cpp
     candidates/sources.cpp
-    candidates/target_tally.cpp
+    experiments/counts.cpp
+    experiments/design.cpp
+    experiments/experiment.cpp
+    experiments/guard.cpp
+    experiments/stored_experiment.cpp
+    experiments/target_tally.cpp
+    experiments/totals.cpp
+    experiments/verdict.cpp
     claims/claim_rows.cpp
     claims/claimed_segments.cpp
     claims/claims.cpp
@@ -42,6 +46,9 @@ queen_library(broker
     jobs/staged_jobs.cpp
     kv/kv.cpp
     kv/kv_arguments.cpp
+    peers/cluster_routes.cpp
+    peers/route_differences.cpp
+    peers/split_exchange.cpp
     peers/missed_hints.cpp
     peers/peer_hints.cpp
     peers/peer_writes.cpp

@@ -146,6 +146,7 @@ constexpr std::array kAll{
     &kWalkPages,
     &kWalkPartitions,
     &kForgotten,
+    &kDifferingRoutes,
     &kFaults,
     &kPluginSeconds,
     &kPaused,

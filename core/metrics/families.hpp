@@ -349,6 +349,8 @@ inline constexpr Family kWalkPartitions{"queen_reseed_partitions_total", Kind::c
     "Partitions reported to candidate sources by reseed scans."};
 inline constexpr Family kForgotten{"queen_reseed_forgotten_total", Kind::counter, "",
     "Queues reset in a candidate source because many of their partitions were deleted."};
+inline constexpr Family kDifferingRoutes{"queen_differing_routes", Kind::gauge, "",
+    "Routes in which the live brokers, or their sources, have differed for two minutes."};
 inline constexpr Family kFaults{"queen_plugin_faults_total", Kind::counter, "plugin kind",
     "Contract violations of a plugin, by kind."};
 inline constexpr Family kPluginSeconds{"queen_plugin_call_seconds_total", Kind::counter, "plugin",

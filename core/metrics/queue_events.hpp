@@ -24,14 +24,13 @@ struct QueueEvent {
         source_paused,
         source_error,
         source_crashed,
-        source_late,
-        experiment_stopped
+        source_late
     };
 
     std::string tenant, queue;
     Kind kind;
     std::string group{}; ///< or the task or the source; empty: the whole queue
-    /// The source's error, its name if it has throttled the group, or the reason for a stop.
+    /// The source's error, or its name if it has throttled the group.
     /// Events that differ only in it count as one.
     std::string error{};
 

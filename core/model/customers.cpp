@@ -13,20 +13,33 @@ constexpr double kWaitStep = 0.01;
 
 } // namespace
 
-bool CustomerNames::add(std::string_view partition, bool keyed, bool unordered) {
-    const std::pair before(several_prefixes_, whole_names_);
+void CustomerNames::add_prefix(std::string_view prefix, bool keyed, bool unordered) {
     if (!first_prefix_) {
-        first_prefix_ = partition_prefix(partition);
+        first_prefix_ = prefix;
     }
-    several_prefixes_ =
-        !keyed && (several_prefixes_ || *first_prefix_ != partition_prefix(partition));
-    whole_names_ = keyed || (unordered && !several_prefixes_);
-    return before != std::pair(several_prefixes_, whole_names_);
+    several_prefixes_ = !keyed && (several_prefixes_ || *first_prefix_ != prefix);
+    keyed_ = keyed;
+    unordered_ = unordered;
+}
+
+bool CustomerNames::add(std::string_view partition, bool keyed, bool unordered) {
+    const auto before = rule();
+    add_prefix(partition_prefix(partition), keyed, unordered);
+    return before != rule();
+}
+
+bool CustomerNames::add(const CustomerNames& other) {
+    const auto before = rule();
+    if (other.first_prefix_) {
+        several_prefixes_ |= other.several_prefixes_;
+        add_prefix(*other.first_prefix_, other.keyed_, other.unordered_);
+    }
+    return before != rule();
 }
 
 std::string_view CustomerNames::of(std::string_view partition) const {
     const std::string_view prefix = partition_prefix(partition);
-    return whole_names_ || (several_prefixes_ && prefix.empty()) ? partition : prefix;
+    return whole_names() || (several_prefixes_ && prefix.empty()) ? partition : prefix;
 }
 
 bool matches_key(std::string_view pattern, std::string_view key) {
@@ -41,12 +54,21 @@ std::string with_priority(std::string_view customer, int priority) {
 
 void Waits::add(std::chrono::nanoseconds wait, std::uint32_t jobs) {
     const double micros = std::max(std::chrono::duration<double, std::micro>(wait).count(), 1.0);
-    const auto index = static_cast<std::uint32_t>(std::lround(std::log(micros) / kWaitStep));
-    auto bucket = std::ranges::lower_bound(buckets_, index, {}, &Bucket::index);
-    if (bucket == buckets_.end() || bucket->index != index) {
-        bucket = buckets_.insert(bucket, {index, 0});
+    add(Bucket{static_cast<std::uint32_t>(std::lround(std::log(micros) / kWaitStep)), jobs});
+}
+
+void Waits::add(const Waits& other) {
+    for (const Bucket& bucket : other.buckets_) {
+        add(bucket);
     }
-    const std::uint32_t added = std::min(jobs, UINT32_MAX - bucket->jobs);
+}
+
+void Waits::add(Bucket more) {
+    auto bucket = std::ranges::lower_bound(buckets_, more.index, {}, &Bucket::index);
+    if (bucket == buckets_.end() || bucket->index != more.index) {
+        bucket = buckets_.insert(bucket, {more.index, 0});
+    }
+    const std::uint32_t added = std::min(more.jobs, UINT32_MAX - bucket->jobs);
     bucket->jobs += added;
     count_ += added;
 }

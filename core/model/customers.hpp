@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 namespace queen {
@@ -20,12 +21,25 @@ class CustomerNames {
 public:
     /// @return whether the partitions that were added before now have other customers
     bool add(std::string_view partition, bool keyed, bool unordered);
+    /// The same for all partitions of `other`, whose options of the queue are the newer ones.
+    bool add(const CustomerNames& other);
     std::string_view of(std::string_view partition) const;
+    /// Whether both give every partition the same name.
+    bool agrees_with(const CustomerNames& other) const noexcept { return rule() == other.rule(); }
+
+    /// A stored format; see json/fields.hpp.
+    auto fields(this auto& self) {
+        return std::tie(self.first_prefix_, self.several_prefixes_, self.keyed_, self.unordered_);
+    }
 
 private:
+    std::pair<bool, bool> rule() const noexcept { return {several_prefixes_, whole_names()}; }
+    bool whole_names() const noexcept { return keyed_ || (unordered_ && !several_prefixes_); }
+    void add_prefix(std::string_view prefix, bool keyed, bool unordered);
+
     std::optional<std::string> first_prefix_;
     bool several_prefixes_ = false;
-    bool whole_names_ = false;
+    bool keyed_ = false, unordered_ = false;
 };
 
 /// Whether a pattern is the key itself, or a prefix of it that is followed by `*`.
@@ -39,14 +53,22 @@ std::string with_priority(std::string_view customer, int priority);
 class Waits {
 public:
     void add(std::chrono::nanoseconds wait, std::uint32_t jobs = 1);
+    void add(const Waits& other);
     std::int64_t count() const noexcept { return count_; }
     /// Accurate to 1%. @param quantile from 0 to 1 @return 0 without jobs
     double milliseconds(double quantile) const;
 
+    /// A stored format; see json/fields.hpp.
+    auto fields(this auto& self) { return std::tie(self.buckets_, self.count_); }
+
 private:
     struct Bucket {
         std::uint32_t index, jobs;
+
+        auto fields(this auto& self) { return std::tie(self.index, self.jobs); }
     };
+    void add(Bucket more);
+
     std::vector<Bucket> buckets_; ///< those with jobs, in order
     std::int64_t count_ = 0;
 };

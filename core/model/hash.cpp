@@ -1,5 +1,7 @@
 #include "model/hash.hpp"
 
+#include "base/text/text.hpp"
+
 #include <xxhash.h>
 
 #include <algorithm>
@@ -14,6 +16,14 @@ TxnHash hash_transaction_id(std::string_view id) noexcept {
     static_assert(sizeof canonical.digest == sizeof hash.bytes);
     std::copy(std::begin(canonical.digest), std::end(canonical.digest), hash.bytes.begin());
     return hash;
+}
+
+std::string digest_of(std::span<const std::string> parts) {
+    std::string all;
+    for (const std::string& part : parts) {
+        all += std::to_string(part.size()) + ':' + part;
+    }
+    return to_hex(hash_transaction_id(all).view());
 }
 
 } // namespace queen

@@ -2,6 +2,8 @@
 #include <array>
 #include <cstdint>
 #include <functional>
+#include <span>
+#include <string>
 #include <string_view>
 
 namespace queen {
@@ -17,6 +19,9 @@ struct TxnHash {
 };
 
 TxnHash hash_transaction_id(std::string_view id) noexcept;
+
+/// That hash of a list of strings, in hexadecimal. Stored keys depend on it.
+std::string digest_of(std::span<const std::string> parts);
 
 } // namespace queen
 

@@ -2,6 +2,7 @@ queen_library(pluginhost
   SOURCES
     candidate_adapter.cpp
     candidate_instance.cpp
+    content.cpp
     crash_report.cpp
     guard.cpp
     instance.cpp

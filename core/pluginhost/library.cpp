@@ -1,6 +1,7 @@
 #include "pluginhost/library.hpp"
 
 #include "base/descriptor.hpp"
+#include "model/hash.hpp"
 #include "pluginhost/crash_report.hpp"
 #include "pluginhost/isolation/child.hpp"
 #include "pluginhost/isolation/inspection.hpp"
@@ -17,8 +18,11 @@
 #include <cstddef>
 #include <cstring>
 #include <exception>
+#include <filesystem>
+#include <fstream>
 #include <map>
 #include <mutex>
+#include <sstream>
 #include <string_view>
 #include <utility>
 
@@ -116,6 +120,15 @@ bool is_isolated_by_default(const Stamp& stamp) {
     return stamp.kind == QUEEN_CANDIDATES && !std::ranges::contains(kTrusted, stamp.plugin_id);
 }
 
+std::string identity_of(int file, const std::string& path, const Stamp& stamp) {
+    if (stamp.plugin_id == "queen." + std::filesystem::path(path).stem().string()) {
+        return stamp.plugin_id;
+    }
+    std::ostringstream bytes;
+    bytes << std::ifstream("/proc/self/fd/" + std::to_string(file), std::ios::binary).rdbuf();
+    return digest_of({{std::move(bytes).str()}});
+}
+
 /// Validates the function table for the library's kind.
 Result<void> check_table(const Library& library) {
     const auto valid = [](const auto&) {};
@@ -186,6 +199,7 @@ Result<std::shared_ptr<const Library>> Library::open(Descriptor file, const std:
     }
     std::shared_ptr<Library> library(new Library);
     library->path_ = path;
+    library->identity_ = identity_of(file.get(), path, *stamp);
     library->stamp_ = *stamp;
     library->device_ = status.st_dev;
     library->inode_ = status.st_ino;

@@ -51,6 +51,9 @@ public:
     const void* table() const noexcept { return table_; }
     /// The descriptor from which a child loads an isolated source.
     int copy() const noexcept { return copy_.get(); }
+    /// The id of a shipped plugin, whose builds may differ among brokers. For any other plugin, a
+    /// digest of its file.
+    const std::string& identity() const noexcept { return identity_; }
     /// Whether both libraries are the same unchanged file on disk, even if their paths differ.
     bool same_file(const Library& other) const noexcept;
 
@@ -63,7 +66,7 @@ private:
     Result<void> examine_in_child(int file);
     Result<void> read_entry(const void* symbol);
 
-    std::string path_;
+    std::string path_, identity_;
     Stamp stamp_;
     std::vector<OptionSpec> options_;
     const void* table_ = nullptr;

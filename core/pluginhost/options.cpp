@@ -175,6 +175,15 @@ Result<std::string> read_option_file(const std::filesystem::path& path) {
     return content;
 }
 
+bool is_default(const OptionSpec& option, const OptionValue& value) {
+    if (!option.fallback || !option.inherits.empty()) {
+        return false;
+    }
+    const auto fallback = read_value(option, *option.fallback, Written::yaml);
+    return fallback &&
+           (value.is_text() ? value.text == fallback->text : value.number == fallback->number);
+}
+
 } // namespace
 
 std::string problem(const settings::Place& place, std::string_view plugin, std::string_view option,
@@ -283,7 +292,15 @@ check_options(const settings::PluginSettings& plugin, const std::vector<OptionSp
             return;
         }
         value->place = place;
+        value->is_default = is_default(option, *value);
         values.emplace(option.name, std::move(*value));
+    };
+    const auto inherit = [&](const OptionSpec& option, const std::string& text, Written how,
+                             const std::string& origin) {
+        take(option, text, how, {origin, 0, 0});
+        if (const auto taken = values.find(option.name); taken != values.end()) {
+            taken->second.is_default = true;
+        }
     };
     for (const OptionSpec& option : table) {
         const auto in_environment =
@@ -305,12 +322,12 @@ check_options(const settings::PluginSettings& plugin, const std::vector<OptionSp
         } else if (in_yaml != written.end()) {
             continue;
         } else if (in_core != inherited.end()) {
-            take(option, in_core->second, Written::yaml,
-                 {"the broker's setting " + option.inherits, 0, 0});
+            inherit(option, in_core->second, Written::yaml,
+                    "the broker's setting " + option.inherits);
         } else if (const auto variable = inherited_variable(option, environment)) {
-            take(option, *variable, Written::environment, {"environment " + option.inherits, 0, 0});
+            inherit(option, *variable, Written::environment, "environment " + option.inherits);
         } else if (option.fallback) {
-            take(option, *option.fallback, Written::yaml, {"the plugin's default", 0, 0});
+            inherit(option, *option.fallback, Written::yaml, "the plugin's default");
         } else {
             problems.push_back(problem(plugin.place, plugin.name, option.name,
                                        "is required; allowed: " + allowed(option)));

@@ -41,6 +41,7 @@ struct OptionValue {
     std::int64_t number = 0; ///< integers, durations in ns, booleans as 0 or 1
     std::string text;        ///< as written; for a list, the items, each followed by a NUL
     settings::Place place;   ///< location of the value; line is 0 if it is not from a file
+    bool is_default = false; ///< it is inherited, or equals the plugin's default
 
     bool is_text() const noexcept {
         return type == QUEEN_OPTION_STRING || type == QUEEN_OPTION_LIST;

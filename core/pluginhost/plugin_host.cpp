@@ -1,6 +1,7 @@
 #include "pluginhost/plugin_host.hpp"
 
 #include "base/assert.hpp"
+#include "pluginhost/content.hpp"
 #include "pluginhost/isolation/isolated_source.hpp"
 #include "pluginhost/reseed_gate.hpp"
 #include "settings/yaml.hpp"
@@ -293,7 +294,8 @@ std::vector<NamedSource> PluginHost::sources() const {
     for (const Plugin& plugin : plugins_) {
         if (plugin.source != nullptr) {
             out.push_back({plugin.name, plugin.source,
-                           plugin.isolated ? plugin.isolated->health() : nullptr});
+                           plugin.isolated ? plugin.isolated->health() : nullptr,
+                           content_of(*plugin.library, plugin.options)});
         }
     }
     return out;

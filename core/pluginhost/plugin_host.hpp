@@ -30,6 +30,7 @@ struct NamedSource {
     std::string name; ///< the name in the configuration
     std::shared_ptr<plugin::CandidateSource> source;
     std::shared_ptr<const SourceHealth> health; ///< null unless it is isolated
+    std::string content;                        ///< see content_of()
 };
 
 struct NamedMesh {

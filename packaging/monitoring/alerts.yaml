@@ -329,6 +329,22 @@ groups:
           summary: The candidate source of {{ $labels.queue }} has died or is late.
           description: Its order does not apply meanwhile. Run `queenctl candidates` to see the plugin and the call.
 
+      # A route can cover many queues, so there is one alert for all of them.
+      - alert: QueenExperimentStopped
+        expr: count by (job) (max_over_time(queen_queue_condition{reason="experiment_stopped"}[2m]))
+        labels: {severity: warning}
+        annotations:
+          summary: The guard has stopped arm b of a split.
+          description: Arm a serves alone. Run `queenctl candidates` to see the route and the reason.
+
+      # The broker has already waited for two minutes.
+      - alert: QueenBrokersDiffer
+        expr: max by (job) (queen_differing_routes) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The brokers have different routes or candidate sources.
+          description: Run `queenctl candidates` to see which, and reload those that are out of date.
+
       - alert: QueenPluginViolations
         expr: increase(queen_plugin_faults_total{kind!="slow_call"}[15m]) > 0
         labels: {severity: warning}

@@ -29,6 +29,8 @@ const GROUP = {
   worseFor: [
     { customer: 'gold/initech', target: TARGET, arm: 'b', a: { jobs: 112, late: 0 }, b: { jobs: 110, late: 64 } },
   ],
+  undecided: [{ customer: 'gold/hooli', target: TARGET, arm: 'b', a: { jobs: 5, late: 0 }, b: { jobs: 4, late: 3 } }],
+  undecidedCount: 1,
   prefixes: [
     { prefix: 'gold/acme', a: { share: 0.5, waitP95Ms: 3.5 }, b: { share: 1, waitP95Ms: 3.2 } },
     { prefix: 'gold/initech', a: { share: 0.5, waitP95Ms: 3.5 }, b: { share: 0, waitP95Ms: 568 } },
@@ -45,7 +47,9 @@ describe('a stopped experiment in the console', () => {
 
   it('says why the guard stopped it, who was harmed, and what serves now', async () => {
     const json = await api.get('system/candidates');
-    const stopped = { at: new Date().toJSON(), queue: 'exports', reason: REASON };
+    const stopped = { id: 'c0ffee', at: new Date().toJSON(), queue: 'exports', reason: REASON };
+    json.routes[0].stopped = stopped;
+    json.differences = [{ route: 'mail', message: 'brokers differ in the route mail' }];
     Object.assign(json.routes[0].experiment, {
       stopped,
       serving: 'a',
@@ -63,11 +67,17 @@ describe('a stopped experiment in the console', () => {
     await tab.sees(`Stopped The guard has stopped sqlscan because of the queue exports: ${REASON}.`, card);
     await tab.sees(/^Only hotlist has served since \d{4}-/, card);
     assert.deepEqual(await card.locator('.badge').allTextContents(), ['Stopped']);
-    await tab.sees('64 of 110', tab.row(TARGET));
+    await tab.sees('64 of 110', tab.row('Clearly worse for').locator('xpath=ancestor::table'));
+    await tab.sees('3 of 4', tab.row('gold/hooli'));
+    await tab.sees(/The brokers differ in the route mail/, tab.card('Brokers differ'));
     await tab.sees('0%', tab.row('568 ms'));
     assert.equal(await card.getByText('mean time to finish').count(), 0);
-    await tab.sees('hotlist (its experiment was stopped)', tab.card('Routes'));
+    await tab.sees('hotlist (the guard has stopped sqlscan)', tab.card('Routes'));
     if (process.env.SCREENSHOTS) await page.screenshot({ path: `${process.env.SCREENSHOTS}/experiment-stopped.png` });
+    await page.route('**/system/stops/c0ffee', (route) => route.fulfill({ json: { lifted: true } }));
+    await tab.button('Lift the stop').click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Lift the stop' }).click();
+    await tab.sees('sqlscan serves again.');
     tab.check();
   });
 });

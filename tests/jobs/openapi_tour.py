@@ -206,6 +206,10 @@ def system(broker: Broker) -> None:
     broker.push("canary")
     broker.take("canary")
     eventually(experiment_has_results)
+    stop = broker.sql("select stop from queen.experiments")
+    broker.sql(f"select queen.stop_split_v1('{stop}', '', gen_random_uuid(), 'split', 'it is slow', false)")
+    eventually(lambda: broker.get("/system/candidates")["routes"][1]["stopped"])
+    broker.native("DELETE", f"/system/stops/{stop}")
     for probe in ("/health", "/health/ready"):  # they time out on a busy machine
         eventually(lambda: broker.http("GET", probe)[0] == 200)
     broker.post("/system/maintenance", enabled=False)

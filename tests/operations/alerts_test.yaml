@@ -262,6 +262,12 @@ tests:
         values: 1x10
       - series: queen_queue_condition{job="queen", instance="a", queue="orders", reason="source_crashed"}
         values: 1x10
+      - series: queen_queue_condition{job="queen", instance="a", queue="orders", reason="experiment_stopped"}
+        values: 1x10
+      - series: queen_queue_condition{job="queen", instance="a", queue="mail", reason="experiment_stopped"}
+        values: 1x10
+      - series: queen_differing_routes{job="queen", instance="a"}
+        values: 0 1x10
       - series: queen_task_failing{job="queen", instance="a", queue="mail", task="invoice"}
         values: 1x20
       - series: queen_group_lag_seconds{job="queen", instance="a", queue="mail", group="__QUEUE_MODE__"}
@@ -283,6 +289,22 @@ tests:
             exp_annotations:
               summary: The candidate source of orders has died or is late.
               description: Its order does not apply meanwhile. Run `queenctl candidates` to see the plugin and the call.
+      - eval_time: 1m
+        alertname: QueenExperimentStopped
+        exp_alerts:
+          - exp_labels: {job: queen, severity: warning}
+            exp_annotations:
+              summary: The guard has stopped arm b of a split.
+              description: Arm a serves alone. Run `queenctl candidates` to see the route and the reason.
+      - eval_time: 0m
+        alertname: QueenBrokersDiffer
+      - eval_time: 1m
+        alertname: QueenBrokersDiffer
+        exp_alerts:
+          - exp_labels: {job: queen, severity: warning}
+            exp_annotations:
+              summary: The brokers have different routes or candidate sources.
+              description: Run `queenctl candidates` to see which, and reload those that are out of date.
       - eval_time: 1m
         alertname: QueenTaskNeedsCorrection
         exp_alerts:

@@ -1,5 +1,5 @@
 // Simulates live experiments: the test chooses the time and the work of every claim.
-#include "broker/candidates/experiment_verdict.hpp"
+#include "simulated_brokers.hpp"
 
 #include <gmock/gmock.h>
 
@@ -12,10 +12,10 @@ using namespace std::chrono_literals;
 using testing::HasSubstr;
 using testing::MatchesRegex;
 using Outcome = ExperimentVerdict::Outcome;
-using Work = Experiment::Work;
+using Work = ArmWork;
 
-constexpr WallTime kStart{20'000 * 24h};
-constexpr auto kPeriod = 30s;
+constexpr WallTime kStart = SimulatedBrokers::kStart;
+constexpr auto kPeriod = SimulatedBrokers::kPeriod;
 
 Work work(double messages, double lag_seconds = 0.01, double calls_per_message = 1) {
     const double calls = messages * calls_per_message;
@@ -25,42 +25,47 @@ Work work(double messages, double lag_seconds = 0.01, double calls_per_message =
 class Simulation {
 public:
     explicit Simulation(const std::string& route = "/orders", const Criterion& criterion = {})
-        : experiment(route, kPeriod, kStart, criterion) {}
+        : brokers(route, criterion), experiment(brokers.at(0)) {}
 
     /// Calls `serve(arm)` in the measured part of each period.
     template <class Serve>
     void run(int pairs, Serve serve) {
         for (int period = 0; period < 2 * pairs; ++period) {
             now += 20s;
-            serve(experiment.arm_at(now));
+            serve(brokers.arm_at(now));
             now += kPeriod - 20s;
+            brokers.judge(now);
         }
     }
     void record(const std::string& group, const Work& done, std::chrono::seconds ago = 0s) {
-        experiment.record({{"key", "tenant", "orders"}, group}, experiment.arm_at(now), done,
+        experiment.record({{"key", "tenant", "orders"}, group}, brokers.arm_at(now), done,
                           now - ago);
     }
     /// Records a claim in a keyed queue.
     void deliver(const Work& done, std::vector<Experiment::Deliveries::Part> parts) {
-        experiment.record({{"key", "tenant", "orders"}, "g"}, experiment.arm_at(now), done, now,
+        experiment.record({{"key", "tenant", "orders"}, "g"}, brokers.arm_at(now), done, now,
                           {true, true, std::move(parts)});
     }
-    ExperimentAnalysis analysis() { return analyze(experiment.results(now), {"old", "new"}); }
+    ExperimentAnalysis analysis() { return brokers.analysis(now); }
+    /// Also has the last pair, after which nothing more happens.
+    const ExperimentTotals& final_totals() { return brokers.judge(now + 2 * kPeriod); }
+    const GroupTotals& final_group() { return final_totals().groups.begin()->second; }
 
-    Experiment experiment;
+    SimulatedBrokers brokers;
+    Experiment& experiment;
     WallTime now = kStart;
 };
 
 TEST(ExperimentSchedule, EachPairHasBothArmsInARandomOrderThatBrokersShare) {
-    const Experiment one("/orders", kPeriod, kStart);
-    const Experiment started_later("/orders", kPeriod, kStart + 77s);
-    const Experiment other_route("/audit", kPeriod, kStart);
+    const Schedule one("/orders", kPeriod);
+    const Schedule other_broker("/orders", kPeriod);
+    const Schedule other_route("/audit", kPeriod);
     int b_first = 0, as_before = 0, as_other_route = 0;
     for (WallTime pair = kStart; pair < kStart + 1'000 * 2 * kPeriod; pair += 2 * kPeriod) {
         const std::size_t first = one.arm_at(pair);
         ASSERT_EQ(one.arm_at(pair + kPeriod - 1us), first);
         ASSERT_EQ(one.arm_at(pair + kPeriod), 1 - first);
-        ASSERT_EQ(started_later.arm_at(pair), first);
+        ASSERT_EQ(other_broker.arm_at(pair), first);
         b_first += first == 1;
         as_before += one.arm_at(pair - 2 * kPeriod) == first;
         as_other_route += other_route.arm_at(pair) == first;
@@ -70,7 +75,35 @@ TEST(ExperimentSchedule, EachPairHasBothArmsInARandomOrderThatBrokersShare) {
     }
 }
 
-TEST(ExperimentSamples, LeaveOutTheStartOfAPeriodAndTheFirstAndCurrentPairs) {
+TEST(ExperimentSchedule, APairIsCompleteOnlyAfterABatchThatFollowsTheNextPair) {
+    for (const Nanoseconds period : {100ms, 700ms, 1'500ms, 2'000ms, 30'000ms}) {
+        const Schedule schedule("/orders", period);
+        for (WallTime now = kStart; now < kStart + 200s; now += 130ms) {
+            const WallTime batch = schedule.last_batch(now);
+            ASSERT_EQ(batch.time_since_epoch() % period, 0s);
+            ASSERT_LT(now - batch, period + Schedule::kShortestBatch);
+            const auto end_of_next = (schedule.last_complete_pair(now) + 2) * 2 * period;
+            const auto stored = schedule.last_batch(now - Schedule::kGrace).time_since_epoch();
+            ASSERT_LE(end_of_next, stored);
+            ASSERT_GT(end_of_next + 2 * period, stored);
+        }
+    }
+}
+
+TEST(ExperimentSchedule, FollowsTheClockOfTheDatabaseButNotTheDelayOfAReading) {
+    Experiment experiment("id", {Schedule("/orders", kPeriod)});
+    const auto offset = [&] {
+        return std::chrono::round<std::chrono::hours>(experiment.now() - SystemClock::wall());
+    };
+    experiment.set_clock(kStart + 9h, kStart, kStart + 10h);
+    EXPECT_EQ(offset(), 0h);
+    experiment.set_clock(kStart + 9h, kStart, kStart + 2h);
+    EXPECT_EQ(offset(), 7h);
+    experiment.set_clock(kStart - 3h, kStart, kStart + 2h);
+    EXPECT_EQ(offset(), -3h);
+}
+
+TEST(ExperimentSamples, LeaveOutTheStartOfAPeriodTheFirstPairAndThoseThatAreStillOpen) {
     Simulation simulation;
     const auto serve = [&](std::size_t arm) {
         simulation.record("g", work(1e6), 11s); // 9 s into the period
@@ -79,11 +112,11 @@ TEST(ExperimentSamples, LeaveOutTheStartOfAPeriodAndTheFirstAndCurrentPairs) {
                                      simulation.now); // a claim that outlasted its period
     };
     simulation.run(3, serve);
-    const auto throughput =
-        simulation.experiment.results(simulation.now - 1s).groups.at(0).samples[0];
+    const auto throughput = simulation.analysis().groups.at(0).totals->samples[0];
     EXPECT_EQ(throughput.size(), 1U);
     EXPECT_DOUBLE_EQ(throughput.mean(0), 5);
     EXPECT_DOUBLE_EQ(throughput.mean(1), 15);
+    simulation.run(1, serve);
     EXPECT_EQ(simulation.analysis().verdict.text, "not enough data: 2 of at least 8 pairs");
 }
 
@@ -96,9 +129,8 @@ TEST(ExperimentSamples, LeaveOutAndCountThePairsWithADeadArm) {
         simulation.experiment.leave_out(simulation.now);
     });
     simulation.run(2, healthy);
-    const Experiment::Results results = simulation.experiment.results(simulation.now);
-    const auto& throughput = results.groups.at(0).samples[0];
-    EXPECT_EQ(results.left_out_pairs, 3);
+    const auto& throughput = simulation.final_group().samples[0];
+    EXPECT_EQ(simulation.final_totals().omissions.pairs, 3);
     EXPECT_EQ(throughput.size(), 3U);
     EXPECT_DOUBLE_EQ(throughput.mean(0), 5);
     EXPECT_DOUBLE_EQ(throughput.mean(1), 5);
@@ -178,9 +210,7 @@ TEST(ExperimentVerdicts, TheTimeToFinishDecidesOnlyIfTheUserChoseIt) {
         simulation.record("g", {.finished = 10, .finish_seconds = arm == 0 ? 12.0 : 4.0});
     });
     EXPECT_EQ(simulation.analysis().verdict.outcome, Outcome::no_difference);
-    Experiment::Results results = simulation.experiment.results(simulation.now);
-    results.criterion.metric = "finish";
-    EXPECT_EQ(analyze(results, {"cold", "warm"}).verdict.text,
+    EXPECT_EQ(analyze(simulation.final_totals(), {"finish"}, {"cold", "warm"}).verdict.text,
               "warm is better: 3× lower mean time to finish");
 }
 
@@ -192,9 +222,8 @@ TEST(ExperimentVerdicts, FewerClaimsDoNotWinWhileLagIsUndecidedUnlessTheUserChos
         simulation.record("g", work(100, noise(random), arm == 0 ? 1 : 3));
     });
     EXPECT_THAT(simulation.analysis().verdict.text, HasSubstr("mean delivery lag is undecided"));
-    Experiment::Results results = simulation.experiment.results(simulation.now);
-    results.criterion.metric = "calls";
-    EXPECT_EQ(analyze(results, {"old", "new"}).verdict.outcome, Outcome::a);
+    EXPECT_EQ(analyze(simulation.final_totals(), {"calls"}, {"old", "new"}).verdict.outcome,
+              Outcome::a);
 }
 
 TEST(ExperimentCustomers, EachKeyAndArmHasItsOwnSums) {
@@ -204,7 +233,7 @@ TEST(ExperimentCustomers, EachKeyAndArmHasItsOwnSums) {
                            {{"cust-1", 90, simulation.now - 100ms},
                             {"cust-2", 10, simulation.now - (arm == 0 ? 500ms : 100ms)}});
     });
-    const auto customers = simulation.experiment.results(simulation.now).groups.at(0).customers;
+    const auto customers = simulation.final_group().customers;
     EXPECT_EQ(customers.at("cust-1")[1].messages, 180);
     EXPECT_EQ(customers.at("cust-2")[0].lag_seconds, 10);
     EXPECT_EQ(customers.at("cust-2")[1].lag_seconds, 2);
@@ -288,16 +317,70 @@ TEST(ExperimentVerdicts, EachGroupGetsItsOwnAndItNamesTheLosses) {
 
 TEST(ExperimentSamples, ShortLivedGroupsMakeRoomForOthers) {
     Simulation simulation;
-    for (std::size_t i = 0; i <= Experiment::kMaxGroups; ++i) {
+    for (std::size_t i = 0; i <= kMaxExperimentGroups; ++i) {
         simulation.record("temporary" + std::to_string(i), work(1));
     }
-    const auto full = simulation.experiment.results(simulation.now);
-    EXPECT_EQ(full.groups.size(), Experiment::kMaxGroups);
-    EXPECT_TRUE(full.truncated);
+    simulation.run(2, [](std::size_t) {});
+    const auto full = simulation.brokers.judge(simulation.now);
+    EXPECT_EQ(full.groups.size(), kMaxExperimentGroups);
+    EXPECT_TRUE(full.omissions.groups);
     simulation.run(4, [&](std::size_t) { simulation.record("lasting", work(1)); });
-    const auto later = simulation.experiment.results(simulation.now);
+    const auto later = simulation.analysis();
     ASSERT_EQ(later.groups.size(), 1U);
-    EXPECT_EQ(later.groups[0].group, "lasting");
+    EXPECT_EQ(std::get<2>(later.groups[0].key), "lasting");
+}
+
+TEST(ExperimentVerdicts, ThroughputDecidesNothingWhileABrokerDoesNotReport) {
+    Simulation simulation;
+    const auto serve = [&](std::size_t arm) { simulation.record("g", work(arm == 0 ? 300 : 100)); };
+    simulation.brokers.has_all_brokers = false;
+    simulation.run(20, serve);
+    EXPECT_THAT(
+        simulation.analysis().verdict.text,
+        MatchesRegex("no difference.*; throughput is not compared, because a live broker.*"));
+    simulation.brokers.has_all_brokers = true;
+    simulation.run(1, serve);
+    EXPECT_EQ(simulation.analysis().verdict.outcome, Outcome::not_enough_data);
+    simulation.run(20, serve);
+    EXPECT_EQ(simulation.analysis().verdict.text, "old is better: 3× higher throughput");
+    simulation.brokers.has_all_brokers = false;
+    EXPECT_EQ(simulation.analysis().verdict.outcome, Outcome::no_difference);
+}
+
+// The first broker sees one prefix only, so on its own it would take each partition for a customer.
+TEST(ExperimentCustomers, BrokersAgreeOnWhatACustomerIs) {
+    SimulatedBrokers brokers("/orders", {}, 2);
+    WallTime now = kStart + 20s;
+    for (int period = 0; period < 12; ++period, now += kPeriod) {
+        for (const auto& [broker, partition] : {std::pair(0U, "a-1"), std::pair(1U, "b-1")}) {
+            brokers.at(broker).record({{"key", "tenant", "orders"}, "g"}, brokers.arm_at(now),
+                                      work(1), now, {false, true, {{partition, 1, now - 1s}}});
+        }
+        brokers.judge(now);
+    }
+    EXPECT_THAT(brokers.judge(now).groups.begin()->second.customers,
+                testing::ElementsAre(testing::Key("a"), testing::Key("b")));
+}
+
+// Brokers of different releases read each other's rows.
+TEST(ExperimentFormat, StaysTheSame) {
+    Simulation simulation("/orders", {.targets = {{"p95=5s", "*", 0.95, 5'000}}});
+    const auto serve = [&](std::size_t arm) {
+        simulation.deliver(work(2, 0.5), {{"acme", 2, simulation.now - (arm == 0 ? 1s : 8s)}});
+    };
+    simulation.run(2, serve);
+    EXPECT_EQ(json::to_text(simulation.final_totals().groups),
+              R"([[["tenant","orders","g"],[true,1,0,[[1,[0.1,0.1],[0.010000000000000002,)"
+              R"(0.010000000000000002],0.010000000000000002],[0,[0,0],[0,0],0],[1,[500,500],)"
+              R"([250000,250000],250000],[1,[1,1],[1,1],1],[1,[1,1],[1,1],1],[0,[0,0],[0,0],)"
+              R"(0]],["",false,true,true],[["acme",[[4,4,[[[1382,4]],4]],[4,32,[[[1589,4]],)"
+              R"(4]]]]],[[["acme",[[0,[[4,0],[4,4]],[0,2]]]]],1]]]])");
+    simulation.now += 20s;
+    serve(simulation.brokers.arm_at(simulation.now));
+    EXPECT_EQ(json::to_text(simulation.experiment.take_counts().begin()->second.groups),
+              R"([[["tenant","orders","g"],[true,[[2,1,0.002,2,0,0],[0,0,0,0,0,0]],["",false,)"
+              R"(true,true],[["acme",[[2,2,[[[1382,2]],2]],[0,0,[[],0]]]]],[[["acme",[[[1382,)"
+              R"(2]],2]]],[]],[["acme",[[0,[[2,0],[0,0]]]]]]]]])");
 }
 
 } // namespace

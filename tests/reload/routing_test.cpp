@@ -1,6 +1,8 @@
 // From the candidates section of a configuration to the source that a pop gets.
 #include "broker/candidates/counted_source.hpp"
-#include "broker/candidates/experiment.hpp"
+#include "broker/experiments/experiment.hpp"
+#include "broker/experiments/split_stop.hpp"
+#include "broker/peers/route_differences.hpp"
 #include "pluginhost/reseed_gate.hpp"
 #include "settings/changes.hpp"
 #include "settings/routes.hpp"
@@ -96,7 +98,7 @@ TEST(RouteSyntax, AnUnreachableRouteGivesAWarning) {
     EXPECT_THAT(load(routes(narrow + wide)).value().warnings, IsEmpty());
 }
 
-// A stop is stored under this text, so a change would start stopped experiments again.
+// Results and the stops of 0.7.0 are stored under this text, and it seeds the order of the arms.
 TEST(RouteSyntax, TheTextOfAGuardedRouteStaysTheSame) {
     const auto loaded = load(routes("{split: {guard: true, targets: 'gold/*:p95=5s,p50=1s', "
                                     "period: 30000ms, b: sqlscan, a: hotlist}, queue: exports}"));
@@ -140,8 +142,17 @@ TEST(Changes, IncludeSecretsMaskedButNotAGeneratedServerIdOrAnotherSpelling) {
 
 class Routing : public testing::Test {
 protected:
-    void route(const std::string& entries) {
+    void load_routes(const std::string& entries) {
         sources_.replace(entries_, "hotlist", load(routes(entries)).value().settings.routes);
+    }
+    /// As if the database had no stop.
+    void route(const std::string& entries) {
+        load_routes(entries);
+        for (const auto table = sources_.table(); const auto& each : table->routes) {
+            if (each.b) {
+                each.b->stop->set(std::nullopt);
+            }
+        }
     }
     void split(int percent) {
         route("{queue: '*', split: {a: hotlist, b: sqlscan, percent: " + std::to_string(percent) +
@@ -182,16 +193,57 @@ TEST_F(Routing, AnExperimentGivesOneArmEveryPollAndLastsUntilItChanges) {
     route(entry + "1d}}");
     const auto experiment = first_route().a->experiment;
     for (int i = 0; i < 100; ++i) {
-        const std::size_t before = experiment->arm_at(SystemClock::wall());
+        const std::size_t before = experiment->design().schedule.arm_at(SystemClock::wall());
         const std::size_t arm = serving("orders")->arm;
-        ASSERT_TRUE(arm == before || arm == experiment->arm_at(SystemClock::wall()));
+        ASSERT_TRUE(arm == before ||
+                    arm == experiment->design().schedule.arm_at(SystemClock::wall()));
     }
     route(entry + "24h}}");
     EXPECT_EQ(first_route().b->experiment, experiment);
     route(entry + "1h}}");
-    EXPECT_EQ(first_route().b->experiment->period(), std::chrono::hours(1));
+    EXPECT_EQ(first_route().b->experiment->design().schedule.period(), std::chrono::hours(1));
     split(50);
     EXPECT_EQ(first_route().b->experiment, nullptr);
+}
+
+TEST_F(Routing, ArmBServesOnlyWhileTheDatabaseIsKnownToHaveNoStop) {
+    load_routes("{queue: '*', split: {a: hotlist, b: sqlscan, percent: 100}}");
+    EXPECT_EQ(serving("orders")->name, "hotlist");
+    EXPECT_FALSE(first_route().a->stop->set(std::nullopt));
+    EXPECT_EQ(serving("orders")->name, "sqlscan");
+    EXPECT_TRUE(first_route().a->stop->set(broker::ExperimentStop()));
+    EXPECT_EQ(serving("orders")->name, "hotlist");
+}
+
+TEST_F(Routing, AStopBelongsToThePatternTheTenantAndTheContentOfArmB) {
+    const auto stop_of = [&](const std::string& place, const std::string& split) {
+        route("{" + place + ", split: {" + split + "}}");
+        return first_route().a->stop->id();
+    };
+    entries_[1].content = "first";
+    const std::string stop = stop_of("queue: q", "a: hotlist, b: sqlscan");
+    EXPECT_EQ(stop, "518b461e6bb84ad6982cddfb5dc92eda") << "it is stored";
+    EXPECT_EQ(stop_of("queue: q", "a: sqlscan, b: sqlscan, period: 9s, targets: p95=1s"), stop);
+    EXPECT_NE(stop_of("queue: q*", "a: hotlist, b: sqlscan"), stop);
+    EXPECT_NE(
+        stop_of("queue: q, tenant: 00000000-0000-0000-0000-00000000000a", "a: hotlist, b: sqlscan"),
+        stop);
+    entries_[0].content = std::exchange(entries_[1].content, "second");
+    EXPECT_NE(stop_of("queue: q", "a: hotlist, b: sqlscan"), stop);
+    EXPECT_EQ(stop_of("queue: q", "a: sqlscan, b: hotlist"), stop);
+}
+
+TEST(RouteDifferences, NameTheRouteAndGroupTheBrokers) {
+    std::vector<broker::BrokerRoutes> brokers{{"c", {"a*", "ab"}, {"1", "2"}},
+                                              {"b", {"a*", "ab"}, {"1", "2"}},
+                                              {"a", {"a*", "ab"}, {"1", "2"}}};
+    EXPECT_THAT(broker::find_differences(brokers), IsEmpty());
+    brokers[2] = {"a", {"new", "a*", "ab"}, {"3", "1", "2"}};
+    ASSERT_EQ(broker::find_differences(brokers).size(), 1U);
+    EXPECT_THAT(describe(broker::find_differences(brokers)[0]),
+                HasSubstr("route new or its sources: one version is on b, c, and another on a;"));
+    brokers[2] = {"a", {"ab", "a*"}, {"2", "1"}};
+    EXPECT_EQ(broker::find_differences(brokers).size(), 2U) << "their order differs";
 }
 
 TEST_F(Routing, AQueueWithAWindowStaysOutOfASplit) {

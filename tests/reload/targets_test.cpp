@@ -1,11 +1,12 @@
 // Simulates experiments with targets, and asks the guard after every pair of periods.
-#include "broker/candidates/experiment_guard.hpp"
-#include "broker/candidates/experiment_verdict.hpp"
+#include "broker/experiments/guard.hpp"
+#include "simulated_brokers.hpp"
 
 #include <gmock/gmock.h>
 
 #include <cstdlib>
 #include <deque>
+#include <print>
 #include <random>
 
 namespace queen::broker {
@@ -14,8 +15,8 @@ namespace {
 using namespace std::chrono_literals;
 using testing::HasSubstr;
 
-constexpr WallTime kFirstPair{20'000 * 24h};
-constexpr auto kTurn = 30s;
+constexpr WallTime kFirstPair = SimulatedBrokers::kStart;
+constexpr auto kTurn = SimulatedBrokers::kPeriod;
 
 Criterion with_targets(std::string_view list) {
     return {.targets = settings::parse_wait_targets(list).value_or(Criterion().targets)};
@@ -23,7 +24,7 @@ Criterion with_targets(std::string_view list) {
 
 void claim(Experiment& experiment, std::string_view key, WallTime stored, WallTime now,
            std::uint32_t jobs = 1) {
-    experiment.record({{"key", "tenant", "exports"}, "g"}, experiment.arm_at(now),
+    experiment.record({{"key", "tenant", "exports"}, "g"}, experiment.design().schedule.arm_at(now),
                       {1.0 * jobs, 0.01 * jobs, 0.001 * jobs, 1.0 * jobs}, now,
                       {true, true, {{key, jobs, stored}}});
 }
@@ -34,25 +35,26 @@ protected:
     template <class Serve>
     void run(int pairs, Serve serve) {
         for (int period = 0; period < 2 * pairs; ++period, start_ += kTurn) {
-            serve(experiment_->arm_at(start_));
+            brokers_->judge(start_);
+            serve(brokers_->arm_at(start_));
         }
     }
     void job(std::string_view key, std::chrono::seconds wait, std::uint32_t jobs = 1,
              std::chrono::seconds stored = 12s) {
-        claim(*experiment_, key, start_ + stored, start_ + stored + wait, jobs);
+        claim(brokers_->at(0), key, start_ + stored, start_ + stored + wait, jobs);
     }
-    Experiment::Results results() { return experiment_->results(start_); }
-    ExperimentVerdict verdict() { return analyze(results(), {"old", "new"}).verdict; }
+    GroupAnalysis group() { return brokers_->analysis(start_).groups.at(0); }
+    ExperimentVerdict verdict() { return brokers_->analysis(start_).verdict; }
     std::string harm() {
-        return find_harm(results(), {"old", "new"}).value_or(ExperimentStop()).reason;
+        return find_harm(brokers_->analysis(start_)).value_or(ExperimentStop()).reason;
     }
     void use(const Criterion& criterion) {
-        experiment_ = std::make_unique<Experiment>("route", kTurn, start_, criterion);
+        brokers_ = std::make_unique<SimulatedBrokers>("route", criterion);
     }
 
     WallTime start_ = kFirstPair;
-    std::unique_ptr<Experiment> experiment_ =
-        std::make_unique<Experiment>("route", kTurn, start_, with_targets("gold/*:p95=5s"));
+    std::unique_ptr<SimulatedBrokers> brokers_ =
+        std::make_unique<SimulatedBrokers>("route", with_targets("gold/*:p95=5s"));
 };
 
 TEST_F(Targets, OneStarvedCustomerOutweighsABetterMedian) {
@@ -67,7 +69,7 @@ TEST_F(Targets, OneStarvedCustomerOutweighsABetterMedian) {
     EXPECT_EQ(verdict().outcome, ExperimentVerdict::Outcome::a);
     EXPECT_EQ(verdict().text, "old is better: " + missed);
     EXPECT_EQ(harm(), missed);
-    EXPECT_EQ(results().groups.at(0).judged, 3U);
+    EXPECT_EQ(group().totals->tally.customers(), 3U);
 }
 
 TEST_F(Targets, TheVerdictNamesTheWorstCustomerAndTheResultsListAll) {
@@ -78,7 +80,7 @@ TEST_F(Targets, TheVerdictNamesTheWorstCustomerAndTheResultsListAll) {
     });
     EXPECT_EQ(verdict().text, "new is better: old misses gold/*:p95=5s for gold/globex (100% of "
                               "its jobs are late, against 0%), and is worse for 1 more customer");
-    EXPECT_EQ(results().groups.at(0).worse.at(1).customer, "gold/acme");
+    EXPECT_EQ(group().worse.at(1).customer, "gold/acme");
     EXPECT_EQ(harm(), "");
 }
 
@@ -92,13 +94,14 @@ TEST_F(Targets, TheOutcomeIsMixedIfEachArmIsWorseForSomeone) {
 }
 
 TEST_F(Targets, ALowerThroughputMakesTheWinATradeOffAndStopsArmB) {
-    run(18, [&](std::size_t arm) {
+    run(19, [&](std::size_t arm) {
         job("gold/acme", arm == 0 ? 9s : 1s);
         job("free/hooli", 1s, arm == 0 ? 200 : 100);
     });
     EXPECT_EQ(verdict().outcome, ExperimentVerdict::Outcome::mixed);
     EXPECT_THAT(harm(), testing::MatchesRegex("old has .* higher throughput"));
-    EXPECT_FALSE(find_harm(results(), {"old", "new"}, {true})) << "the pops have only moved";
+    brokers_->has_all_brokers = false;
+    EXPECT_EQ(harm(), "") << "the pops may only have moved";
 }
 
 TEST_F(Targets, TheWaitDecidesNothingWhileEveryTargetIsMet) {
@@ -109,6 +112,21 @@ TEST_F(Targets, TheWaitDecidesNothingWhileEveryTargetIsMet) {
         job("gold/initech", arm == 0 ? 1s : 9s); // exactly 5% may be late
     });
     EXPECT_EQ(verdict().outcome, ExperimentVerdict::Outcome::no_difference);
+    EXPECT_THAT(verdict().text, testing::EndsWith("; both arms meet every target"));
+}
+
+TEST_F(Targets, AMissedTargetIsReportedBeforeTheEvidenceIsEnough) {
+    run(3, [&](std::size_t arm) {
+        job("gold/acme", 1s);
+        job("gold/globex", 9s);
+        job("gold/initech", arm == 0 ? 1s : 9s, 4);
+    });
+    EXPECT_EQ(verdict().text,
+              "not enough data: new misses gold/*:p95=5s for gold/initech (8 of 8 jobs are late "
+              "with new, and 0 of 8 with old), and 1 more target is missed, but the evidence is "
+              "not yet enough to call an arm worse");
+    EXPECT_TRUE(group().undecided.at(1).by_both);
+    EXPECT_EQ(harm(), "");
 }
 
 TEST_F(Targets, AJobCountsOnlyIfItsPeriodLeftItTheTimeToBeLate) {
@@ -116,7 +134,7 @@ TEST_F(Targets, AJobCountsOnlyIfItsPeriodLeftItTheTimeToBeLate) {
         job("gold/early", arm == 0 ? 1s : 9s, 1, 9s);
         job("gold/late", 1s, 1, 26s);
     });
-    EXPECT_EQ(results().groups.at(0).judged, 0U);
+    EXPECT_EQ(group().totals->tally.customers(), 0U);
     EXPECT_THAT(verdict().text, HasSubstr("no job has counted for gold/*:p95=5s"));
 }
 
@@ -126,79 +144,62 @@ TEST_F(Targets, AKeyGetsItsMostExactTarget) {
         job("free/hooli", arm == 0 ? 1s : 9s);
         job("acme", arm == 0 ? 1s : 3s);
     });
-    const auto worse = results().groups.at(0).worse;
+    const auto worse = group().worse;
     ASSERT_EQ(worse.size(), 1U);
     EXPECT_EQ(worse[0].customer + " " + worse[0].target, "acme p95=2s");
 }
 
 TEST_F(Targets, TenThousandCustomersAreJudgedAndTheResultsSayIfThereAreMore) {
     run(1, [&](std::size_t) {
-        for (std::size_t i = 0; i < Experiment::kMaxJudgedCustomers; ++i) {
+        for (std::size_t i = 0; i < kMaxJudgedCustomers; ++i) {
             job("gold/" + std::to_string(i), 1s);
         }
     });
-    EXPECT_FALSE(results().customers_truncated);
+    run(1, [](std::size_t) {});
+    EXPECT_FALSE(brokers_->judge(start_).omissions.customers);
     run(12, [&](std::size_t arm) {
         job("gold/9999", arm == 0 ? 1s : 9s);
         job("gold/one more", arm == 0 ? 1s : 9s);
     });
-    EXPECT_TRUE(results().customers_truncated);
+    EXPECT_TRUE(brokers_->judge(start_).omissions.customers);
     EXPECT_THAT(harm(), testing::EndsWith("gold/9999 (91.7% of its jobs are late, against 0%)"));
 }
 
-TEST_F(Targets, AGuardedExperimentServesArmAUntilItResumesAndAfterItsStop) {
-    Criterion criterion = with_targets("p95=5s");
-    criterion.guard = true;
-    use(criterion);
-    const auto turns_of_b = [&] {
-        std::size_t turns = 0;
-        run(3, [&](std::size_t arm) {
-            job("acme", 1s);
-            turns += arm;
-        });
-        return turns;
-    };
-    EXPECT_EQ(turns_of_b(), 0U);
-    experiment_->resume();
-    EXPECT_EQ(turns_of_b(), 3U);
-    const std::size_t pairs = results().groups.at(0).samples[0].size();
-    experiment_->halt({});
-    experiment_->resume();
-    EXPECT_EQ(turns_of_b(), 0U);
-    EXPECT_EQ(results().groups.at(0).samples[0].size(), pairs);
-}
+struct Traffic {
+    std::size_t customers;
+    bool b_starves_the_first;
+    double jobs_of_the_first = 15; ///< in a period
+    std::size_t brokers = 3;
+};
 
 /// Ten slots at a load of 60%, in which the customers take turns. Their rates follow Zipf's law,
-/// apart from the first, which has 30 jobs a minute. Every other customer is gold. A flood comes
-/// every two minutes, and all workers pause every ten. Each claim goes to one of two brokers.
+/// apart from the first. Every other customer is gold. A flood comes every two minutes, and all
+/// workers pause every ten. Three brokers get 80%, 15% and 5% of the claims.
 class GuardedQueue {
 public:
-    GuardedQueue(std::size_t customers, unsigned seed, bool b_starves_the_first)
-        : random_(seed), starves_(b_starves_the_first), waiting_(customers) {
+    GuardedQueue(const Traffic& traffic, unsigned seed)
+        : traffic_(traffic), random_(seed), waiting_(traffic.customers),
+          brokers_("route " + std::to_string(seed), with_targets("gold/*:p95=5s"),
+                   traffic.brokers) {
+        brokers_.uses_stored_form = false;
         std::vector<double> rates{0};
-        for (std::size_t i = 0; i < customers; ++i) {
+        for (std::size_t i = 0; i < traffic.customers; ++i) {
             keys_.push_back((i % 2 == 0 ? "gold/" : "free/") + std::to_string(i));
             rates.push_back(1 / static_cast<double>(i + 1));
         }
         rates.pop_back();
         others_ = {rates.begin(), rates.end()};
-        for (int i = 0; i < 2; ++i) {
-            brokers_.emplace_back("route " + std::to_string(seed), kTurn, kFirstPair,
-                                  with_targets("gold/*:p95=5s"));
-        }
     }
 
-    /// @return the pairs after which a broker stops arm b; more than `limit` if none does
+    /// @return the pairs after which the guard stops arm b; more than `limit` if it does not
     int pairs_until_stop(int limit) {
         for (int pair = 1; pair <= limit; ++pair) {
             for (const WallTime end = now_ + 2 * kTurn; now_ < end; now_ += kTick) {
                 arrive();
                 serve();
             }
-            for (Experiment& broker : brokers_) {
-                if (find_harm(broker.results(now_), {"old", "new"})) {
-                    return pair;
-                }
+            if (find_harm(brokers_.analysis(now_))) {
+                return pair;
             }
         }
         return limit + 1;
@@ -220,7 +221,7 @@ private:
         for (int jobs = arrivals_(random_); jobs > 0; --jobs) {
             push(others_(random_), 1);
         }
-        if (happens(2s)) {
+        if (happens(kTurn / traffic_.jobs_of_the_first)) {
             push(0, 1);
         }
         if (happens(2min)) {
@@ -229,7 +230,7 @@ private:
         paused_until_ = happens(10min) ? now_ + 10s : paused_until_;
     }
     void serve() {
-        const bool starving = starves_ && brokers_[0].arm_at(now_) == 1;
+        const bool starving = traffic_.b_starves_the_first && brokers_.arm_at(now_) == 1;
         for (WallTime& free_at : slots_) {
             const auto turn = std::ranges::find_if(
                 turns_, [&](std::size_t each) { return each > 0 || !starving; });
@@ -238,7 +239,8 @@ private:
             }
             const std::size_t customer = *turn;
             turns_.erase(turn);
-            claim(brokers_[random_() % 2], keys_[customer], waiting_[customer].front(), now_);
+            claim(brokers_.at(shares_(random_) % traffic_.brokers), keys_[customer],
+                  waiting_[customer].front(), now_);
             waiting_[customer].pop_front();
             if (!waiting_[customer].empty()) {
                 turns_.push_back(customer);
@@ -247,8 +249,9 @@ private:
         }
     }
 
+    Traffic traffic_;
     std::mt19937_64 random_;
-    const bool starves_;
+    std::discrete_distribution<std::size_t> shares_{80, 15, 5};
     std::poisson_distribution<int> arrivals_{5.5 / 4};
     std::exponential_distribution<double> work_ms_{1e-3};
     std::discrete_distribution<std::size_t> others_;
@@ -256,7 +259,7 @@ private:
     std::vector<std::deque<WallTime>> waiting_;
     std::deque<std::size_t> turns_;
     std::array<WallTime, 10> slots_{};
-    std::deque<Experiment> brokers_;
+    SimulatedBrokers brokers_;
     WallTime now_ = kFirstPair, paused_until_{};
 };
 
@@ -266,7 +269,7 @@ TEST(Guard, RarelyStopsEqualArms) {
     int stops = 0;
     for (const std::size_t customers : {6U, 200U, 2'000U}) {
         for (unsigned seed = 0; seed < runs; ++seed) {
-            stops += GuardedQueue(customers, seed, false).pairs_until_stop(240) <= 240 ? 1 : 0;
+            stops += GuardedQueue({customers, false}, seed).pairs_until_stop(240) <= 240 ? 1 : 0;
         }
     }
     RecordProperty("stops", stops);
@@ -276,12 +279,31 @@ TEST(Guard, RarelyStopsEqualArms) {
 TEST(Guard, SoonStopsAnArmThatStarvesOneGoldCustomerOfAHundred) {
     std::vector<int> pairs;
     for (unsigned seed = 0; seed < 21; ++seed) {
-        pairs.push_back(GuardedQueue(200, seed, true).pairs_until_stop(60));
+        pairs.push_back(GuardedQueue({200, true}, seed).pairs_until_stop(60));
+        EXPECT_EQ(pairs.back(), GuardedQueue({200, true, 15, 1}, seed).pairs_until_stop(60))
+            << "with one broker";
     }
     std::ranges::sort(pairs);
     RecordProperty("median", pairs[10]);
     EXPECT_LE(pairs[10], 15);
     EXPECT_LE(pairs.back(), 60);
+}
+
+// Prints the table in docs/strategies/routing.md.
+TEST(Guard, DISABLED_PairsUntilAStop) {
+    for (const double jobs : {0.3, 1.0, 3.0, 10.0, 30.0}) {
+        for (const std::size_t customers : {6U, 200U, 2'000U}) {
+            std::vector<int> pairs;
+            pairs.reserve(50);
+            for (unsigned seed = 0; seed < 50; ++seed) {
+                pairs.push_back(GuardedQueue({customers, true, jobs}, seed).pairs_until_stop(500));
+            }
+            std::ranges::sort(pairs);
+            EXPECT_LE(pairs[25], 500);
+            std::println("{} jobs in a period, {} customers: median {}, p90 {}", jobs, customers,
+                         pairs[25], pairs[44]);
+        }
+    }
 }
 
 } // namespace

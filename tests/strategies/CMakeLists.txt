@@ -4,7 +4,7 @@ queen_label_program(unfair sdk)
 queen_label_program(fixture_regions sdk)
 set_target_properties(unfair PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}")
 
-foreach(name IN ITEMS priorities libraries guide recording replay what_if plugins scripts guard shares)
+foreach(name IN ITEMS priorities libraries guide recording replay what_if plugins scripts guard cluster shares)
   queen_python_test(strategies.${name} ${name}_test BROKER LIBRARIES LABELS sdk
     PATH tests/clients ENVIRONMENT "QUEEN_BENCH=$<TARGET_FILE:queen-bench>")
 endforeach()

@@ -78,8 +78,12 @@ class Plugins(Scenario):
 
         experiment = eventually(stopped)
         self.assertEqual(experiment["verdict"], "the guard has stopped vendor: its process has died three times")
-        self.assertGreater(experiment["leftOutPairs"], 0)
         self.assertGreaterEqual(self.vendor()["faults"]["died"], 3)
+
+    def test_the_pairs_with_a_dead_arm_are_left_out(self):
+        self.load_split({"period": "300ms"}, crash=True, in_thread=True)  # another test stops the plain crash
+        eventually(lambda: self.deliver()
+                   or self.broker.call("system/candidates")["routes"][0]["experiment"]["leftOutPairs"])
 
     def test_the_child_dies_with_the_broker_even_if_it_is_stopped(self):
         self.load("QUEEN_UNFAIR_PLUGIN")

@@ -3,6 +3,8 @@ add_library(queen_ctl STATIC
   ack_command.cpp
   arguments.cpp
   candidates_command.cpp
+  experiment_text.cpp
+  lift_command.cpp
   client.cpp
   command.cpp
   complete_command.cpp

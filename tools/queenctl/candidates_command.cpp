@@ -2,6 +2,7 @@
 // can be compared on one workload. Knows no figure by name: a source may be anybody's.
 #include "base/estimate.hpp"
 #include "queenctl/command.hpp"
+#include "queenctl/experiment_text.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/text_table.hpp"
 
@@ -9,7 +10,6 @@
 #include <array>
 #include <cmath>
 #include <cstdio>
-#include <cstdlib>
 #include <map>
 #include <optional>
 #include <ostream>
@@ -36,10 +36,6 @@ struct Look {
     std::map<std::pair<std::string, std::string>, double> figures; ///< by source and name
 };
 
-double number(json::Value value) {
-    return std::strtod(std::string(value.raw_number()).c_str(), nullptr);
-}
-
 Look look_at(json::Value sources, SteadyTime at) {
     Look look{at, {}};
     for (std::size_t i = 0; i < sources.size(); ++i) {
@@ -47,7 +43,7 @@ Look look_at(json::Value sources, SteadyTime at) {
         for (std::size_t j = 0; j < stats.size(); ++j) {
             if (stats.value_at(j).is(json::Kind::number)) {
                 look.figures[{to_plain(sources.at(i)["name"]), std::string(stats.key_at(j))}] =
-                    number(stats.value_at(j));
+                    to_double(stats.value_at(j));
             }
         }
     }
@@ -78,7 +74,7 @@ std::string statistic_cell(json::Value value) {
     if (!value.is(json::Kind::number) || value.integer().has_value()) {
         return to_plain(value);
     }
-    const double exact = number(value);
+    const double exact = to_double(value);
     const bool large = std::abs(exact) >= 1000;
     std::array<char, 64> text{};
     std::snprintf(text.data(), text.size(), "%.*g", large ? 17 : 4,
@@ -123,12 +119,12 @@ std::vector<std::string> names_of(json::Value sources) {
 std::string describe_split(json::Value route) {
     const json::Value a = route["split"].at(0);
     const json::Value b = route["split"].at(1);
+    if (route["stopped"].is(json::Kind::object)) {
+        return to_plain(a["source"]) + " (the guard has stopped " + to_plain(b["source"]) + ")";
+    }
     if (const json::Value experiment = route["experiment"]; experiment.is(json::Kind::object)) {
-        if (experiment["stopped"].is(json::Kind::object)) {
-            return to_plain(a["source"]) + " (the guard has stopped " + to_plain(b["source"]) + ")";
-        }
         return to_plain(a["source"]) + ", " + to_plain(b["source"]) + " in turns of " +
-               format_number(number(experiment["periodSeconds"])) + " s (experiment)";
+               format_number(to_double(experiment["periodSeconds"])) + " s (experiment)";
     }
     const auto share = [](json::Value arm) {
         return to_plain(arm["source"]) + " " + to_plain(arm["percent"]) + "%";
@@ -162,13 +158,13 @@ void print_routes(std::ostream& out, json::Value root) {
 }
 
 std::vector<std::string> cost_row(const std::string& title, json::Value cost) {
-    const double messages = number(cost["messages"]);
+    const double messages = to_double(cost["messages"]);
     const auto per_message = [&](const char* name, double scale) -> std::string {
         if (messages == 0 || !cost[name].is(json::Kind::number)) {
             return "-";
         }
         std::array<char, 64> text{};
-        std::snprintf(text.data(), text.size(), "%.3f", number(cost[name]) * scale / messages);
+        std::snprintf(text.data(), text.size(), "%.3f", to_double(cost[name]) * scale / messages);
         return text.data();
     };
     return {title,
@@ -204,112 +200,6 @@ void print_costs(std::ostream& out, json::Value root) {
         }
     }
     table.print(out);
-}
-
-void print_ratios(std::ostream& out, json::Value arms, json::Value metrics) {
-    const auto label = [&](std::size_t arm) {
-        return (arm == 0 ? "A: " : "B: ") + printable(to_plain(arms.at(arm)["source"]));
-    };
-    const auto mean = [](json::Value value) {
-        return value.is(json::Kind::number) ? format_number(number(value)) : "-";
-    };
-    TextTable table(
-        {{"METRIC"}, {label(0), true}, {label(1), true}, {"B / A [95% INTERVAL]"}, {"BETTER"}});
-    for (std::size_t i = 0; i < metrics.size(); ++i) {
-        const json::Value metric = metrics.value_at(i);
-        const json::Value ratio = metric["ratio"];
-        const std::string unit = to_plain(metric["unit"]);
-        const std::string better = to_plain(metric["better"]);
-        table.add({to_plain(metric["name"]) + (unit.empty() ? "" : " (" + unit + ")"),
-                   mean(metric["a"]), mean(metric["b"]),
-                   ratio.is(json::Kind::object)
-                       ? format_estimate(
-                             {number(ratio["value"]), number(ratio["low"]), number(ratio["high"])})
-                       : "-",
-                   better.empty() ? "-" : label(better == "a" ? 0 : 1)});
-    }
-    table.print(out);
-}
-
-void print_prefixes(std::ostream& out, json::Value prefixes) {
-    if (prefixes.size() < 2) {
-        return;
-    }
-    TextTable table({{"CUSTOMER"},
-                     {"SHARE A", true},
-                     {"SHARE B", true},
-                     {"LAG A (ms)", true},
-                     {"LAG B (ms)", true},
-                     {"P95 WAIT A (ms)", true},
-                     {"P95 WAIT B (ms)", true}});
-    for (std::size_t i = 0; i < prefixes.size(); ++i) {
-        const json::Value row = prefixes.at(i);
-        const auto share = [&](const char* arm) {
-            return format_number(100 * number(row[arm]["share"])) + "%";
-        };
-        const auto time = [&](const char* arm, const char* name) {
-            return row[arm][name].is(json::Kind::number) ? format_number(number(row[arm][name]))
-                                                         : "-";
-        };
-        table.add({to_plain(row["prefix"]), share("a"), share("b"), time("a", "lagMs"),
-                   time("b", "lagMs"), time("a", "waitP95Ms"), time("b", "waitP95Ms")});
-    }
-    table.print(out << "\n");
-}
-
-void print_worse(std::ostream& out, json::Value arms, json::Value worse) {
-    if (worse.size() == 0) {
-        return;
-    }
-    TextTable table(
-        {{"CLEARLY WORSE FOR"}, {"TARGET"}, {"WORSE ARM"}, {"LATE A", true}, {"LATE B", true}});
-    for (std::size_t i = 0; i < worse.size(); ++i) {
-        const json::Value row = worse.at(i);
-        const auto late = [&](const char* arm) {
-            return to_plain(row[arm]["late"]) + " of " + to_plain(row[arm]["jobs"]);
-        };
-        const bool is_a = row["arm"].string() == "a";
-        table.add({to_plain(row["customer"]), to_plain(row["target"]),
-                   (is_a ? "A: " : "B: ") + to_plain(arms.at(is_a ? 0 : 1)["source"]), late("a"),
-                   late("b")});
-    }
-    table.print(out << "\n");
-}
-
-void print_experiment(std::ostream& out, json::Value route) {
-    const auto text = [](json::Value value) { return printable(to_plain(value)); };
-    const json::Value experiment = route["experiment"];
-    const json::Value groups = experiment["groups"];
-    out << "\nExperiment on " << text(route["queue"]) << ": " << text(experiment["verdict"])
-        << "\n";
-    if (experiment["truncated"].boolean() == true) {
-        out << "Some groups are not measured, because the experiment has too many.\n";
-    }
-    if (experiment["customersTruncated"].boolean() == true) {
-        out << "Some customers are not judged, because the experiment has too many.\n";
-    }
-    if (experiment["leftOutPairs"].integer().value_or(0) > 0) {
-        out << "Pairs of periods that are left out because an arm was dead: "
-            << text(experiment["leftOutPairs"]) << ".\n";
-    }
-    if (experiment["stopped"].is(json::Kind::object)) {
-        out << "Arm A has served alone since " << text(experiment["stopped"]["at"])
-            << ". To try again, load the corrected plugin under another name.\n";
-    }
-    bool several_tenants = false;
-    for (std::size_t i = 1; i < groups.size(); ++i) {
-        several_tenants |= groups.at(i)["tenant"].string() != groups.at(0)["tenant"].string();
-    }
-    for (std::size_t i = 0; i < groups.size(); ++i) {
-        const json::Value group = groups.at(i);
-        out << "\nGroup " << printable(group_label(group["group"])) << " of "
-            << text(group["queue"]) << (several_tenants ? ", tenant " + text(group["tenant"]) : "")
-            << ", after " << text(group["pairs"]) << " pairs of periods: " << text(group["verdict"])
-            << "\n";
-        print_ratios(out, route["split"], group["metrics"]);
-        print_worse(out, route["split"], group["worseFor"]);
-        print_prefixes(out, group["prefixes"]);
-    }
 }
 
 void print(std::ostream& out, json::Value root, const std::optional<Look>& before, const Look& now,
@@ -359,6 +249,9 @@ void print(std::ostream& out, json::Value root, const std::optional<Look>& befor
     table.print(out);
     print_failures(out, sources);
     print_routes(out << "\n", root);
+    for (std::size_t i = 0; i < root["differences"].size(); ++i) {
+        out << "\nwarning: " << printable(root["differences"].at(i)["message"].string()) << "\n";
+    }
     print_costs(out << "\n", root);
     for (std::size_t i = 0; i < root["routes"].size(); ++i) {
         if (const json::Value route = root["routes"].at(i);

@@ -145,6 +145,13 @@ std::span<const Command> commands() {
                 "the /s column, the rate since the previous sample. With --json, each sample is "
                 "one line.",
                 kCandidatesFlags, candidates},
+        Command{"candidates lift",
+                "QUEUE",
+                "Let an arm that the guard has stopped serve again.",
+                "QUEUE is the route's pattern, and --tenant selects a route that names a tenant.\n"
+                "All brokers follow, and the experiment starts from zero.",
+                {},
+                lift_stop},
         Command{"reload",
                 "",
                 "Make the broker reload its configuration file.",

@@ -73,6 +73,7 @@ Result<Exit> maintenance(Session& session);
 Result<Exit> spool_status(Session& session);
 Result<Exit> stats_refresh(Session& session);
 Result<Exit> candidates(Session& session);
+Result<Exit> lift_stop(Session& session);
 Result<Exit> reload(Session& session);
 Result<Exit> mesh(Session& session);
 Result<Exit> groups(Session& session);

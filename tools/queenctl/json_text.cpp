@@ -2,6 +2,8 @@
 
 #include "model/names.hpp"
 
+#include <cstdlib>
+
 namespace queen::ctl {
 namespace {
 
@@ -61,6 +63,10 @@ std::string to_plain(json::Value value) {
         break;
     }
     return to_json(value);
+}
+
+double to_double(json::Value value) {
+    return std::strtod(std::string(value.raw_number()).c_str(), nullptr);
 }
 
 std::string on_or_off(json::Value value) {

@@ -13,6 +13,9 @@ std::string to_json(json::Value value);
 /// For a person: a string's content, a number or a word; null and absent are "", the rest is JSON.
 std::string to_plain(json::Value value);
 
+/// 0 unless it is a number.
+double to_double(json::Value value);
+
 /// For a person: "on" for true.
 std::string on_or_off(json::Value value);
 

@@ -23,6 +23,21 @@ void print_changes(std::ostream& out, std::string_view heading, json::Value chan
     }
 }
 
+void print_other_brokers(std::ostream& out, json::Value others) {
+    const json::Value differing = others["differing"];
+    if (others.is(json::Kind::null)) {
+        out << "The database did not respond, so other brokers may still differ.\n";
+    } else if (differing.size() > 0) {
+        out << "Other brokers that still have different routes or sources: " << differing.size()
+            << " of " << others["count"].raw_number() << ". Reload each:\n";
+    } else if (others["count"].integer() > 0) {
+        out << "All other brokers have the same routes and sources.\n";
+    }
+    for (std::size_t i = 0; i < differing.size(); ++i) {
+        out << "  " << printable(differing.at(i).string()) << "\n";
+    }
+}
+
 void print_report(Terminal& terminal, json::Value report) {
     for (std::size_t i = 0; i < report["warnings"].size(); ++i) {
         terminal.err << "warning: " << printable(report["warnings"].at(i).string()) << "\n";
@@ -32,6 +47,7 @@ void print_report(Terminal& terminal, json::Value report) {
     }
     print_changes(terminal.out, "Applied:", report["applied"]);
     print_changes(terminal.out, "Needs a restart:", report["restartRequired"]);
+    print_other_brokers(terminal.out, report["otherBrokers"]);
 }
 
 /// Whether the file promises a protection that the running broker may lack.

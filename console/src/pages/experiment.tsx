@@ -1,7 +1,8 @@
 import { compact, count, duration, groupName, NONE, percent, plural, seconds, time } from '../lib/format';
-import { Badge, Card, Empty, QueueLink, type Tone } from '../ui/layout';
+import { Badge, Card, Empty, type Tone } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
 import type { Arm } from './split';
+import { LiftStop, StopNotice, type Stop } from './stop';
 
 type Side = 'a' | 'b';
 
@@ -22,7 +23,7 @@ interface Counts {
   late: number;
 }
 
-/** A customer for whom an arm is clearly worse. */
+/** A customer's target that an arm has missed. */
 interface Missed extends Record<Side, Counts> {
   customer: string;
   target: string;
@@ -41,6 +42,8 @@ interface Group extends Verdict {
   pairs: number;
   metrics: Record<string, Metric>;
   worseFor: Missed[];
+  undecided: Missed[];
+  undecidedCount: number;
   prefixes: Prefix[];
 }
 
@@ -51,7 +54,7 @@ export interface Results extends Verdict {
   serving: Side;
   targets: string[];
   guard: boolean;
-  stopped: { at: string; queue: string | null; reason: string | null } | null;
+  stopped: Stop | null;
   truncated: boolean;
   customersTruncated: boolean;
   leftOutPairs: number;
@@ -92,23 +95,12 @@ const prefixColumns: Column<Prefix>[] = [
   { title: 'p95 wait with B', kind: 'number', cell: ({ b }) => duration(b.waitP95Ms) },
 ];
 
-function Stop({ stopped: { queue, reason }, source }: { stopped: NonNullable<Results['stopped']>; source?: string }) {
-  return (
-    <>
-      <Badge tone="warn">Stopped</Badge> The guard has stopped {source}
-      {queue && [' because of the queue ', <QueueLink queue={queue} />]}
-      {reason ? `: ${reason}.` : '.'}
-    </>
-  );
-}
-
 function Schedule({ results, serving }: { results: Results; serving?: string }) {
   const { stopped, targets, guard, periodSeconds, discardedSeconds } = results;
   return (
     <p class="muted">
-      {stopped
-        ? `Only ${serving} has served since ${time(stopped.at)}. To try again, load the corrected plugin under another name, and make that arm B.`
-        : `The arms alternate in periods of ${seconds(periodSeconds)} in random order, and the first ` +
+      {!stopped &&
+        `The arms alternate in periods of ${seconds(periodSeconds)} in random order, and the first ` +
           `${seconds(discardedSeconds)} of each period are discarded. Now serving: ${serving}.`}
       {targets.length > 0 && ` Targets: ${targets.join(', ')}.`}
       {guard && !stopped && ' The guard stops B if it is clearly worse.'}
@@ -133,19 +125,29 @@ export function Experiment({ queue, arms, results }: { queue: string; arms: Arm[
     { title: 'B / A [95% interval]', kind: 'number', cell: interval },
     { title: 'Better', cell: ({ better }) => (better ? label(better) : NONE) },
   ];
-  const missedColumns: Column<Missed>[] = [
-    { title: 'Clearly worse for', cell: ({ customer }) => customer },
+  const missedColumns = (title: string): Column<Missed>[] => [
+    { title, cell: ({ customer }) => customer },
     { title: 'Target', cell: ({ target }) => target },
     { title: 'Worse arm', cell: ({ arm }) => label(arm) },
     { title: 'Late jobs of A', kind: 'number', cell: ({ a }) => late(a) },
     { title: 'Late jobs of B', kind: 'number', cell: ({ b }) => late(b) },
   ];
   return (
-    <Card title={`Experiment on ${queue}`} note={`Since ${time(results.startedAt)}, on this broker`}>
+    <Card
+      title={`Experiment on ${queue}`}
+      note={`Since ${time(results.startedAt)}, on all brokers`}
+      actions={stopped && <LiftStop stop={stopped} source={source('b')} />}
+    >
       <div class="explanation">
-        <p>
-          <strong>{stopped ? <Stop stopped={stopped} source={source('b')} /> : <Outcome of={results} />}</strong>
-        </p>
+        {stopped ? (
+          <StopNotice stop={stopped} source={source('b')} serving={source('a')} />
+        ) : (
+          <p>
+            <strong>
+              <Outcome of={results} />
+            </strong>
+          </p>
+        )}
         <Schedule results={results} serving={source(results.serving)} />
       </div>
       {groups.map((group) => (
@@ -160,7 +162,19 @@ export function Experiment({ queue, arms, results }: { queue: string; arms: Arm[
             <span class="muted">({plural(group.pairs, 'pair')} of periods)</span>{' '}
             {groups.length > 1 && <Outcome of={group} />}
           </summary>
-          {group.worseFor.length > 0 && <Table rows={group.worseFor} columns={missedColumns} empty="" />}
+          {group.worseFor.length > 0 && (
+            <Table rows={group.worseFor} columns={missedColumns('Clearly worse for')} empty="" />
+          )}
+          {group.undecided.length > 0 && (
+            <details class="result" open={group.undecided.length <= MAX_OPEN_CUSTOMERS}>
+              <summary>
+                {plural(group.undecidedCount, 'missed target')} with too little evidence
+                {group.undecidedCount > group.undecided.length &&
+                  `, of which the worst ${group.undecided.length} follow`}
+              </summary>
+              <Table rows={group.undecided} columns={missedColumns('Customer')} empty="" />
+            </details>
+          )}
           <Table
             rows={Object.values(group.metrics).filter(({ a, b }) => a !== null || b !== null)}
             columns={columns}
@@ -174,7 +188,9 @@ export function Experiment({ queue, arms, results }: { queue: string; arms: Arm[
           )}
         </details>
       ))}
-      {groups.length === 0 && !stopped && <Empty>A group appears here after its first message.</Empty>}
+      {groups.length === 0 && !stopped && (
+        <Empty>A group appears here two pairs of periods after its first message.</Empty>
+      )}
     </Card>
   );
 }

@@ -3,6 +3,7 @@ import { bucketValues } from '../lib/history';
 import { Chart } from '../ui/chart';
 import { Card } from '../ui/layout';
 import { Table, type Column } from '../ui/table';
+import { LiftStop, StopNotice, type Stop } from './stop';
 
 /** Counters since the source or the split was loaded. */
 export type Cost = Record<
@@ -44,13 +45,22 @@ export const costColumns: Column<{ cost: Cost }>[] = [
 export const armLabel = ({ arm, source, percent }: Arm) => `${arm.toUpperCase()}: ${source} (${percent}%)`;
 
 /** Shows the arms of a random split on shared axes. */
-export function Canary({ queue, arms }: { queue: string; arms: Arm[] }) {
+export function Canary({ queue, arms, stop }: { queue: string; arms: Arm[]; stop?: Stop | null }) {
   const times = (arms[0]?.history ?? []).map(({ timestamp }) => Date.parse(timestamp) / 1000);
   const lines = (value: (minute: Minute) => number | null) =>
     Object.fromEntries(arms.map((arm) => [armLabel(arm), bucketValues(times, arm.history ?? [], value)]));
   const delivered = lines((minute) => minute.messages / minute.seconds);
   return (
-    <Card title={`Canary on ${queue}`} note="The last hour, with totals since the split began">
+    <Card
+      title={`Canary on ${queue}`}
+      note="The last hour, with totals since the split began"
+      actions={stop && <LiftStop stop={stop} source={arms[1]?.source} />}
+    >
+      {stop && (
+        <div class="explanation">
+          <StopNotice stop={stop} source={arms[1]?.source} serving={arms[0]?.source} />
+        </div>
+      )}
       <p class="explanation muted">
         A canary shows whether a source works, not which one is better: the arms drain each other’s candidates and mix
         all groups. To compare them, replace the split’s percent with a period.

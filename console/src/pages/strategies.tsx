@@ -8,13 +8,23 @@ import { Table, type Column } from '../ui/table';
 import { Experiment, type Results } from './experiment';
 import { violations, type Plugin, type Status } from './health';
 import { armLabel, Canary, costColumns, type Arm, type Cost } from './split';
+import type { Stop } from './stop';
 
 interface Route {
   queue: string;
   tenant?: string | null;
   source?: string;
   split?: Arm[];
+  stopped?: Stop | null;
   experiment?: Results;
+}
+
+interface Candidates {
+  default: string;
+  keyed: string;
+  routes: Route[];
+  sources: Source[];
+  differences: { route: string; message: string }[];
 }
 
 interface Source {
@@ -24,18 +34,18 @@ interface Source {
   stats?: Record<string, number>;
 }
 
-function target({ source, split = [], experiment }: Route) {
-  if (experiment?.stopped) return `${split[0]?.source} (its experiment was stopped)`;
+function target({ source, split = [], stopped, experiment }: Route) {
+  if (stopped) return `${split[0]?.source} (the guard has stopped ${split[1]?.source})`;
   if (experiment) return `Experiment: ${split.map((arm) => arm.source).join(' against ')}`;
   return source ?? `Canary: ${split.map(armLabel).join(', ')}`;
 }
 
-function Split({ route: { queue, split, experiment } }: { route: Route }) {
+function Split({ route: { queue, split, stopped, experiment } }: { route: Route }) {
   if (!split) return null;
   return experiment ? (
     <Experiment queue={queue} arms={split} results={experiment} />
   ) : (
-    <Canary queue={queue} arms={split} />
+    <Canary queue={queue} arms={split} stop={stopped} />
   );
 }
 
@@ -73,11 +83,20 @@ function implicitRoutes(keyed: string, fallback: string): Route[] {
 
 function Routing() {
   return (
-    <Loaded
-      from={usePoll<{ default: string; keyed: string; routes: Route[]; sources: Source[] }>(v1`system/candidates`)}
-    >
-      {({ default: fallback, keyed, routes, sources }) => (
+    <Loaded from={usePoll<Candidates>(v1`system/candidates`)}>
+      {({ default: fallback, keyed, routes, sources, differences }) => (
         <>
+          {differences.length > 0 && (
+            <Card title="Brokers differ">
+              <div class="explanation">
+                {differences.map(({ route, message }) => (
+                  <p key={route}>
+                    <Badge tone="warn">Warning</Badge> The {message}.
+                  </p>
+                ))}
+              </div>
+            </Card>
+          )}
           {routes.map((route) => (
             <Split key={[route.queue, route.tenant, target(route)].join()} route={route} />
           ))}
@@ -129,16 +148,21 @@ const pluginColumns: Column<Plugin>[] = [
 
 async function reload() {
   type Changes = { option: string }[];
-  const result = await send<{ applied: Changes; restartRequired: Changes; warnings: string[] }>(
-    'POST',
-    v1`system/reload`,
-  );
+  interface Report {
+    applied: Changes;
+    restartRequired: Changes;
+    warnings: string[];
+    otherBrokers: { differing: string[] } | null;
+  }
+  const result = await send<Report>('POST', v1`system/reload`);
+  const differing = result.otherBrokers?.differing ?? [];
   const line = (label: string, changes: Changes) =>
     changes.length > 0 ? [`${label}: ${changes.map(({ option }) => option).join(', ')}.`] : [];
   const lines = [
     ...line('Applied', result.applied),
     ...line('Needs a restart', result.restartRequired),
     ...result.warnings,
+    ...(differing.length > 0 ? [`These brokers still have different routes or sources: ${differing.join(', ')}.`] : []),
   ];
   return lines.join('\n') || 'The configuration has not changed.';
 }

@@ -5,8 +5,10 @@
 #include "base/splitmix.hpp"
 #include "broker/candidates/canary_history.hpp"
 #include "broker/candidates/counted_source.hpp"
-#include "broker/candidates/experiment.hpp"
 #include "broker/claims/claim_result.hpp"
+#include "broker/experiments/experiment.hpp"
+#include "broker/experiments/split_stop.hpp"
+#include "model/hash.hpp"
 #include "settings/routes.hpp"
 
 #include <algorithm>
@@ -32,62 +34,63 @@ ServingPtr make_unsplit(const Sources::Entry& entry, const Sources::Table& old) 
                                      std::make_shared<CountedSource>(entry.source, entry.health));
 }
 
-ServingPtr make_arm(const Serving& unsplit, ServingPtr other,
-                    const std::shared_ptr<Experiment>& experiment, std::size_t arm) {
+ServingPtr make_arm(const Serving& unsplit, ServingPtr other, const Split& split, std::size_t arm) {
     auto serving = std::make_shared<Serving>(
-        unsplit.name, std::static_pointer_cast<CountedSource>(unsplit.source), experiment, arm,
-        experiment ? nullptr : std::make_shared<CanaryHistory>(SystemClock::wall()));
+        unsplit.name, std::static_pointer_cast<CountedSource>(unsplit.source), split, arm);
     serving->other_arm = std::move(other);
     return serving;
 }
 
-Nanoseconds period_of(const Sources::Route& split) {
-    return split.a->experiment ? split.a->experiment->period() : Nanoseconds{0};
+Split make_split(const settings::RouteSettings& route, const Sources::Route& made,
+                 const std::string& content_of_b) {
+    const auto stop =
+        std::make_shared<SplitStop>(digest_of({{route.tenant, route.queue, content_of_b}}));
+    if (route.period == Nanoseconds{0}) {
+        return {stop};
+    }
+    // While a reload rolls out, brokers with different texts then disagree about the order at
+    // random, so that neither arm is blamed for the work of another source.
+    const std::string seed = route.targets.empty() ? route.tenant + "/" + route.queue : made.text;
+    const Criterion criterion{route.keys.empty() ? route.decide : "wait", route.keys, route.targets,
+                              route.guard};
+    return {stop, std::make_shared<Experiment>(made.digest,
+                                               Design{Schedule(seed, route.period), criterion})};
 }
 
 Sources::Route make_route(const settings::RouteSettings& route, const Sources::Table& table,
                           const Sources::Table& old) {
     const auto& a = named(table, route.sources.front());
-    if (route.sources.size() == 1) {
-        return {route.queue, route.tenant, a, nullptr, 0};
-    }
     const auto& b = named(table, route.sources.back());
-    const Criterion criterion{route.keys.empty() ? route.decide : "wait", route.keys, route.targets,
-                              route.guard};
-    for (const auto& split : old.routes) {
-        if (split.b && split.queue == route.queue && split.tenant == route.tenant &&
-            split.percent == route.percent && period_of(split) == route.period &&
-            (!split.a->experiment || split.a->experiment->criterion() == criterion) &&
-            split.a->source == a->source && split.b->source == b->source) {
-            return split;
-        }
+    const std::string text = settings::format_route(route);
+    const std::string& content_of_b = table.entry(b->name).content;
+    const std::string digest = digest_of({{text, table.entry(a->name).content, content_of_b}});
+    Sources::Route made{route.queue, route.tenant, a, nullptr, 0, text, digest};
+    if (route.sources.size() == 1) {
+        return made;
     }
-    // While a reload rolls out, brokers with different texts then disagree about the order at
-    // random, so that neither arm is blamed for the work of another source.
-    const std::string identity =
-        route.targets.empty() ? route.tenant + "/" + route.queue : settings::format_route(route);
-    const auto experiment =
-        route.period > Nanoseconds{0}
-            ? std::make_shared<Experiment>(identity, route.period, SystemClock::wall(), criterion)
-            : nullptr;
-    return {route.queue,
-            route.tenant,
-            make_arm(*a, b, experiment, 0),
-            make_arm(*b, a, experiment, 1),
-            route.percent,
-            b->counted.deaths()};
+    const auto same = std::ranges::find(old.routes, digest, &Sources::Route::digest);
+    if (same != old.routes.end() && same->a->source == a->source && same->b->source == b->source) {
+        return *same;
+    }
+    const Split split = same != old.routes.end() ? Split{same->a->stop, same->a->experiment}
+                                                 : make_split(route, made, content_of_b);
+    made.a = make_arm(*a, b, split, 0);
+    made.b = make_arm(*b, a, split, 1);
+    made.percent = route.percent;
+    return made;
 }
 
 } // namespace
 
 Serving::Serving(std::string plugin_name, const std::shared_ptr<CountedSource>& counted_source,
-                 std::shared_ptr<Experiment> part_of, std::size_t arm_index,
-                 std::shared_ptr<CanaryHistory> canary)
+                 const Split& part_of, std::size_t arm_index)
     : name(std::move(plugin_name)), source(counted_source), counted(*counted_source),
-      experiment(std::move(part_of)), arm(arm_index), history(std::move(canary)) {}
+      stop(part_of.stop), experiment(part_of.experiment), arm(arm_index),
+      history(stop && !experiment ? std::make_shared<CanaryHistory>(SystemClock::wall())
+                                  : nullptr) {}
 
 bool Serving::is_compared() const noexcept {
-    return history || (experiment && experiment->stop() == nullptr);
+    return stop && stop->allows_arm_b();
 }
 
 SourceHealth::State Serving::state() const noexcept {
@@ -97,8 +100,8 @@ SourceHealth::State Serving::state() const noexcept {
 void Serving::count_probe(const plugin::Scope& scope) const {
     cost.probes.add();
     counted.cost().probes.add();
-    if (experiment) {
-        experiment->record(scope, arm, {.calls = 1}, SystemClock::wall());
+    if (experiment && is_compared()) {
+        experiment->record(scope, arm, {.calls = 1}, experiment->now());
     } else if (history) {
         history->record({.calls = 1}, SystemClock::wall());
     }
@@ -106,7 +109,7 @@ void Serving::count_probe(const plugin::Scope& scope) const {
 
 void Serving::count_claim(const plugin::Scope& scope, plugin::Pick pick, const ClaimResult& result,
                           Nanoseconds elapsed) const {
-    const auto now = SystemClock::wall();
+    const auto now = experiment ? experiment->now() : SystemClock::wall();
     std::uint64_t messages = 0;
     Seconds lag{0};
     Experiment::Deliveries deliveries{.keyed = result.traits && result.traits->keyed,
@@ -129,7 +132,7 @@ void Serving::count_claim(const plugin::Scope& scope, plugin::Pick pick, const C
         sum->claim_seconds.fetch_add(Seconds(elapsed).count(), std::memory_order_relaxed);
         sum->lag_seconds.fetch_add(lag.count(), std::memory_order_relaxed);
     }
-    if (experiment) {
+    if (experiment && is_compared()) {
         experiment->record(scope, arm,
                            {.messages = static_cast<double>(messages),
                             .lag_seconds = lag.count(),
@@ -143,6 +146,10 @@ void Serving::count_claim(const plugin::Scope& scope, plugin::Pick pick, const C
                          .lag_seconds = lag.count()},
                         now);
     }
+}
+
+const Sources::Entry& Sources::Table::entry(std::string_view name) const {
+    return *std::ranges::find(entries, name, &Entry::name);
 }
 
 Sources::Sources(const std::vector<Entry>& entries, std::string_view default_name,
@@ -183,16 +190,16 @@ ServingPtr Sources::serving(const plugin::Scope& scope, bool keyed) const {
 
 Sources::Entry Sources::entry_for(const plugin::Queue& queue, bool keyed) const {
     const auto current = table();
-    return *std::ranges::find(current->entries, choose(*current, queue, keyed)->name, &Entry::name);
+    return current->entry(choose(*current, queue, keyed)->name);
 }
 
 void Sources::count_finished(const plugin::Scope& scope, double jobs, double seconds) const {
     const auto current = table();
     if (const Route* route = route_of(*current, scope.queue);
-        route != nullptr && route->a->experiment) {
+        route != nullptr && route->a->experiment && route->a->is_compared()) {
         Experiment& experiment = *route->a->experiment;
-        const WallTime now = SystemClock::wall();
-        experiment.record(scope, experiment.arm_at(now),
+        const WallTime now = experiment.now();
+        experiment.record(scope, experiment.design().schedule.arm_at(now),
                           {.finished = jobs, .finish_seconds = seconds}, now);
     }
 }
@@ -218,13 +225,13 @@ const ServingPtr& Sources::choose(const Table& table, const plugin::Queue& queue
     if (has_window_ && has_window_(queue.key)) {
         return named(table, route->a->name);
     }
-    const auto& experiment = route->a->experiment;
-    if (experiment && !experiment->is_running()) {
+    if (!route->a->is_compared()) {
         return route->a;
     }
+    const auto& experiment = route->a->experiment;
     using enum SourceHealth::State;
     if (experiment && (route->a->state() == dead || route->b->state() == dead)) {
-        experiment->leave_out(SystemClock::wall());
+        experiment->leave_out(experiment->now());
     }
     // What the other arm delivers in a late arm's period counts for neither, so the late one loses.
     const ServingPtr& wanted = choose_arm(*route);
@@ -234,7 +241,7 @@ const ServingPtr& Sources::choose(const Table& table, const plugin::Queue& queue
 
 const ServingPtr& Sources::choose_arm(const Route& split) const {
     if (const auto& experiment = split.a->experiment) {
-        return experiment->arm_at(SystemClock::wall()) == 0 ? split.a : split.b;
+        return experiment->design().schedule.arm_at(experiment->now()) == 0 ? split.a : split.b;
     }
     // Alternating could fall in step with the consumers, and give one arm all the empty polls.
     const auto roll =

@@ -21,6 +21,7 @@ namespace queen::broker {
 class CanaryHistory;
 class CountedSource;
 class Experiment;
+class SplitStop;
 struct ClaimResult;
 using SourcePtr = std::shared_ptr<plugin::CandidateSource>;
 
@@ -36,14 +37,19 @@ struct PopCost {
     std::atomic<double> lag_seconds{0}; ///< from stored to claimed, summed over the messages
 };
 
+/// What the two arms of a split share.
+struct Split {
+    std::shared_ptr<SplitStop> stop{};
+    std::shared_ptr<Experiment> experiment{}; ///< null for a canary
+};
+
 /// A candidate source as a pop sees it: either on its own or as one arm of a split.
 /// @thread any
 struct Serving {
     Serving(std::string plugin_name, const std::shared_ptr<CountedSource>& counted_source,
-            std::shared_ptr<Experiment> part_of = nullptr, std::size_t arm_index = 0,
-            std::shared_ptr<CanaryHistory> canary = nullptr);
+            const Split& part_of = {}, std::size_t arm_index = 0);
 
-    /// Whether it is an arm of a canary, or of an experiment that has not been stopped.
+    /// Whether it is an arm of a split in which both arms serve.
     bool is_compared() const noexcept;
     /// Always `running` unless the source is isolated.
     SourceHealth::State state() const noexcept;
@@ -56,6 +62,7 @@ struct Serving {
     const SourcePtr source;
     CountedSource& counted; ///< the same object as `source`
     mutable PopCost cost;   ///< of this use only; `counted` has the total of the source
+    const std::shared_ptr<SplitStop> stop;        ///< null unless this is an arm
     const std::shared_ptr<Experiment> experiment; ///< null unless this is an arm of one
     const std::size_t arm;                        ///< 0 for a, 1 for b
     const std::shared_ptr<CanaryHistory> history; ///< null unless this is an arm of a canary
@@ -79,13 +86,15 @@ public:
         std::string library{};                                      ///< the name of its file
         std::vector<std::pair<std::string, std::string>> options{}; ///< as configured
         std::shared_ptr<const SourceHealth> health{};               ///< null unless it is isolated
+        std::string content{}; ///< a digest of its library and options
     };
     struct Route {
         std::string queue, tenant;
         ServingPtr a;
-        ServingPtr b;                     ///< null unless the route is a split
-        int percent = 0;                  ///< the share of `b`
-        std::uint64_t earlier_deaths = 0; ///< of the source of `b`, before the split began
+        ServingPtr b;         ///< null unless the route is a split
+        int percent = 0;      ///< the share of `b`
+        std::string text{};   ///< see settings::format_route()
+        std::string digest{}; ///< of the text and the content of the sources
     };
     struct Table {
         std::vector<Entry> entries;
@@ -93,6 +102,8 @@ public:
         std::vector<Route> routes;
         ServingPtr fallback;
         ServingPtr keyed; ///< the fallback of keyed queues
+
+        const Entry& entry(std::string_view name) const;
     };
     /// A range of entries that stays valid across replace().
     struct Snapshot {

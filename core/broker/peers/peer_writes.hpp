@@ -35,6 +35,9 @@ public:
 
     Task<> run(std::stop_token stop);
 
+    /// Identifies this broker among those with a heartbeat.
+    const Uuid& process() const noexcept { return process_; }
+
     struct Written;
 
 private:

@@ -1,7 +1,6 @@
 // Polls a whole queue: asks its CandidateSource for partitions, claims among them, and reports the
 // verdicts to the source.
 #include "broker/candidates/counted_source.hpp"
-#include "broker/candidates/experiment.hpp"
 #include "broker/candidates/selection.hpp"
 #include "broker/pop/gathering_poll.hpp"
 
@@ -120,13 +119,6 @@ private:
         report_failure(*serving_);
         if (serving_->other_arm) {
             report_failure(*serving_->other_arm);
-        }
-        if (const auto* stop = serving_->experiment ? serving_->experiment->stop() : nullptr) {
-            const bool concerned = stop->queue.empty() ||
-                                   (stop->tenant == request.tenant && stop->queue == request.queue);
-            context.activity->events.add({request.tenant, request.queue,
-                                          metrics::QueueEvent::Kind::experiment_stopped,
-                                          stop->source, concerned ? stop->reason : ""});
         }
     }
 

@@ -37,6 +37,8 @@ struct Services {
     std::function<void(json::Writer&)> plugins;
     /// Writes the whole answer of GET /api/v1/system/candidates.
     std::function<void(json::Writer&)> candidates;
+    /// Lifts the stop of a split. The result says whether it existed.
+    std::function<Task<Result<bool>>(std::string id)> lift_stop{};
     /// Reloads the configuration. The result is the response body.
     std::function<Task<Result<std::string>>()> reload{};
     /// Writes the whole answer of GET /internal/api/inter-instance/stats.

@@ -1,4 +1,5 @@
-// The cluster-wide switches, the spool's status, and the refresh and reload commands.
+// The cluster-wide switches, the spool's status, and the commands to refresh, reload and lift a
+// stop.
 #include "base/json/json.hpp"
 #include "broker/peers/switches.hpp"
 #include "broker/produce/push.hpp"
@@ -178,6 +179,14 @@ Response post_reload(Call& call) {
     co_return json_reply(std::move(report));
 }
 
+Response delete_stop(Call& call) {
+    QUEEN_TRY(const bool lifted, call.services().lift_stop(std::string(call.parameter("id"))));
+    if (!lifted) {
+        co_return fail(Errc::not_found, "there is no such stop; it may have been lifted already");
+    }
+    co_return json_reply(R"({"lifted":true})");
+}
+
 constexpr Route kSystemRoutes[] = {
     {"GET", "/api/v1/system/maintenance", Level::admin, get_maintenance},
     {"POST", "/api/v1/system/maintenance", Level::admin, post_maintenance,
@@ -191,6 +200,7 @@ constexpr Route kSystemRoutes[] = {
     {"GET", "/api/v1/system/shared-state", Level::admin, get_shared_state},
     {"POST", "/api/v1/stats/refresh", Level::admin, post_refresh, "stats refresh failed"},
     {"POST", "/api/v1/system/reload", Level::admin, post_reload},
+    {"DELETE", "/api/v1/system/stops/:id", Level::admin, delete_stop},
 };
 
 } // namespace

@@ -217,7 +217,7 @@ LANGUAGE sql STABLE AS $$
                nullif(e.consumer_group, ''), NULL, e.at, least(e.since, e.at)
         FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
         WHERE e.queue_id = q.id AND e.at > p_now - k.lasts AND e.kind NOT IN ('polled', 'unknown_task', 'code_error')
-          AND NOT starts_with(e.kind, 'source_') AND e.kind <> 'experiment_stopped'
+          AND NOT starts_with(e.kind, 'source_')
           AND (e.kind <> 'expired' OR q.id NOT IN (SELECT l.queue_id FROM losses l))
           AND (e.kind <> 'throttled' OR s.backlog > s.processing + coalesce(w.backing_off, 0))) c
     UNION ALL
@@ -260,12 +260,12 @@ LANGUAGE sql STABLE AS $$
       AND (e.kind = 'code_error' OR NOT queen._has_worker_for(q, e.consumer_group, p_now))
     UNION ALL
     SELECT e.queue_id, e.kind, NULL, NULL, NULL, e.at, least(e.since, e.at),
-           CASE e.kind WHEN 'experiment_stopped'
-                THEN concat(' Arm b is ', e.consumer_group, '.', ' The reason: ' || e.error || '.')
-                ELSE concat(' The source is ', e.consumer_group, '.', ' Its error: ' || e.error) END, NULL, NULL
+           concat(' The source is ', e.consumer_group, '.', ' Its error: ' || e.error), NULL, NULL
     FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
-    WHERE e.queue_id = ANY (p_qids) AND e.at > p_now - k.lasts
-      AND (starts_with(e.kind, 'source_') OR e.kind = 'experiment_stopped')
+    WHERE e.queue_id = ANY (p_qids) AND e.at > p_now - k.lasts AND starts_with(e.kind, 'source_')
+    UNION ALL
+    SELECT s.queue_id, 'experiment_stopped', NULL, NULL, NULL, NULL, s.since, s.detail, NULL, NULL
+    FROM queen._stopped_queues(p_qids, p_now) s
     UNION ALL
     SELECT m.queue_id, 'messages_unread', NULL, NULL, NULL, NULL, min(m.left_at),
            queen._describe_left_entities(m.queue_id, count(*)), NULL, NULL

@@ -1,28 +1,19 @@
 #pragma once
+#include "broker/experiments/counts.hpp"
 #include "settings/wait_targets.hpp"
 
-#include <array>
-#include <cstdint>
-#include <set>
-#include <string>
-#include <unordered_map>
-#include <vector>
+#include <span>
 
 namespace queen::broker {
 
-struct JobCounts {
-    std::int64_t jobs = 0;
-    std::int64_t late = 0; ///< those that waited for longer than the target
-
-    double late_share() const noexcept;
-};
-
-/// A customer for whom an arm is clearly worse. The arrays are by arm.
+/// A customer's target that at least one arm has missed over all pairs. The arrays are by arm.
 struct MissedTarget {
     std::string customer, target;
-    std::size_t arm;
+    std::size_t arm; ///< the one that is worse
     std::array<JobCounts, 2> totals;
     std::array<std::int64_t, 2> lost; ///< pairs of periods
+    bool by_both;
+    bool is_clear; ///< `arm` is clearly worse
 };
 
 /// Judges the two arms of an experiment for each customer and target of one group.
@@ -32,35 +23,33 @@ struct MissedTarget {
 /// A sequential sign test on the lost pairs therefore holds under bursts, unlike a test on jobs.
 class TargetTally {
 public:
-    /// At most two consecutive pairs may be open. `target` must outlive the tally.
-    void add(const std::string& customer, const settings::WaitTarget& target, std::int64_t pair,
-             std::size_t arm, JobCounts counts);
-    /// Finds the losers of a pair that gets no more jobs.
-    void close(std::int64_t pair);
-    /// Forgets the jobs of an open pair.
-    void discard(std::int64_t pair);
+    using Targets = const std::vector<settings::WaitTarget>&;
+
+    /// Adds a customer's jobs of one pair.
+    void add(const std::string& customer, std::span<const TargetCounts> pair, Targets targets);
 
     bool contains(const std::string& customer) const { return customers_.contains(customer); }
-    bool has_counted(const settings::WaitTarget& target) const { return used_.contains(&target); }
     std::size_t customers() const noexcept { return customers_.size(); }
     /// The combinations of customer and target that have a lost pair. Only they can raise an alarm.
     std::size_t tests() const noexcept { return tests_; }
-
-    /// The worst first. With equal arms, the chance that an arm is ever listed is at most 1%.
+    /// The targets for which no job has counted.
+    std::vector<std::string> unused(Targets targets) const;
+    /// The worst first. With equal arms, the chance that one is ever clearly worse is at most 1%.
     /// @param all_tests the sum of tests() over the experiment's groups
-    std::vector<MissedTarget> clearly_worse(std::size_t all_tests) const;
+    std::vector<MissedTarget> missed(Targets targets, std::size_t all_tests) const;
+
+    auto fields(this auto& self) { return std::tie(self.customers_, self.tests_); }
 
 private:
     struct Entry {
-        const settings::WaitTarget* target;
-        std::array<std::array<JobCounts, 2>, 2> open{}; ///< by the pair's parity, and by arm
+        std::size_t target = 0;
         std::array<JobCounts, 2> totals{};
         std::array<std::int64_t, 2> lost{};
+
+        auto fields(this auto& self) { return std::tie(self.target, self.totals, self.lost); }
     };
-    void close(Entry& entry, std::int64_t pair);
 
     std::unordered_map<std::string, std::vector<Entry>> customers_;
-    std::set<const settings::WaitTarget*> used_;
     std::size_t tests_ = 0;
 };
 

@@ -1,0 +1,43 @@
+-- The routes that each broker has loaded.
+
+CREATE OR REPLACE FUNCTION queen._live_routes(p_now timestamptz) RETURNS SETOF queen.broker_routes
+LANGUAGE sql STABLE AS $$
+    SELECT * FROM queen.broker_routes b WHERE b.routes IS NOT NULL AND b.seen_at > p_now - interval '30 s'
+$$;
+
+-- Stores a broker's routes, which it does every 10 s. Returns those of all live brokers, its own first.
+CREATE OR REPLACE FUNCTION queen.report_routes_v1(p_process uuid, p_server_id text, p_routes queen.broker_route[])
+RETURNS TABLE (at timestamptz, server_id text, names text[], digests text[])
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    INSERT INTO queen.broker_routes VALUES (p_process, p_server_id, to_jsonb(p_routes), v_now)
+    ON CONFLICT (process) DO UPDATE SET routes = excluded.routes, seen_at = v_now;
+    DELETE FROM queen.broker_routes b WHERE b.process = ANY (ARRAY(
+        SELECT o.process FROM queen.broker_routes o WHERE o.seen_at < v_now - interval '5 minutes'
+        FOR UPDATE SKIP LOCKED));
+    PERFORM queen._expire_experiments(ARRAY(SELECT r.experiment FROM unnest(p_routes) r WHERE r.experiment <> ''), v_now);
+    RETURN QUERY
+    SELECT v_now, b.server_id, r.*
+    FROM queen._live_routes(v_now) b,
+         LATERAL (SELECT array_agg(r.name ORDER BY r.ordinality), array_agg(r.digest ORDER BY r.ordinality)
+                  FROM jsonb_populate_recordset(NULL::queen.broker_route, b.routes) WITH ORDINALITY r) r
+    ORDER BY b.process <> p_process, b.server_id;
+END $$;
+
+-- The row outlasts the broker's heartbeat, so that the broker is not taken for one of 0.7.0.
+CREATE OR REPLACE FUNCTION queen.withdraw_routes_v1(p_process uuid) RETURNS void
+LANGUAGE sql AS $$
+    UPDATE queen.broker_routes b SET routes = NULL, seen_at = queen._clock() WHERE b.process = p_process
+$$;
+
+-- Whether every live broker has an experiment's route. One of 0.7.0 has a heartbeat, and reports no routes.
+CREATE OR REPLACE FUNCTION queen._has_all_brokers(p_experiment text, p_now timestamptz) RETURNS boolean
+LANGUAGE sql STABLE AS $$
+    SELECT NOT EXISTS (SELECT FROM queen._live_routes(p_now) b
+                       WHERE NOT b.routes @> jsonb_build_array(jsonb_build_object('experiment', p_experiment)))
+       AND NOT EXISTS (SELECT FROM queen.brokers b
+                       WHERE queen._is_connected(b.seen_at, p_now)
+                         AND b.process NOT IN (SELECT r.process FROM queen.broker_routes r))
+$$;
