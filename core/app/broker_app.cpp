@@ -104,7 +104,6 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     make_metrics();
     make_routes();
     read_switches();
-    share_routes();
     if (auto started = queen::start(spool->start()).get(); !started) {
         return started;
     }
@@ -116,6 +115,7 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
     }
     front = std::move(*listening);
     front->use_tls(std::move(tls));
+    share_routes();
     metrics->start();
     start_recording();
     cursor_job.start(cursor_watcher->run(cursor_job.token()));

@@ -125,8 +125,11 @@ void write_experiment(json::Writer& writer, const broker::Sources::Route& route)
     const broker::Experiment& experiment = *route.a->experiment;
     const auto& [schedule, criterion] = experiment.design();
     const broker::Experiment::State state = experiment.state();
-    const broker::ExperimentAnalysis analysis = broker::analyze(
+    broker::ExperimentAnalysis analysis = broker::analyze(
         *state.totals, criterion, {route.a->name, route.b->name}, state.has_all_brokers);
+    if (!state.start) {
+        analysis.verdict.text = "not enough data: the database has not responded yet";
+    }
     const WallTime now = experiment.now();
     writer.begin_object().key("startedAt").string(format_micros(state.start.value_or(now)));
     writer.key("periodSeconds").number(Seconds(schedule.period()).count());

@@ -13,9 +13,11 @@
 #include "broker/peers/peer_writes.hpp"
 #include "broker/peers/switches.hpp"
 #include "broker/spool/spool.hpp"
+#include "http/server/front.hpp"
 #include "store/pool/executor.hpp"
 #include "store/pool/pooled_database.hpp"
 
+#include <Poco/Environment.h>
 #include <Poco/Logger.h>
 
 namespace queen::app {
@@ -60,7 +62,7 @@ void BrokerApp::Parts::share_routes() {
     };
     cluster_routes = std::make_unique<broker::ClusterRoutes>(broker::ClusterRoutes::Dependencies{
         *database, *sources, *ticker, *executor, clock, peer_writes->process(), settings.server_id,
-        warn, stop_changed});
+        Poco::Environment::nodeName() + ":" + std::to_string(front->port()), warn, stop_changed});
     queen::start(cluster_routes->announce()).wait();
     cluster_routes_job.start(cluster_routes->run(cluster_routes_job.token()));
 }

@@ -11,6 +11,7 @@ CREATE TYPE queen.broker_route AS (
 CREATE TABLE queen.broker_routes (
     process   uuid PRIMARY KEY,
     server_id text NOT NULL,
+    address   text NOT NULL,
     routes    jsonb,
     seen_at   timestamptz NOT NULL
 ) WITH (vacuum_truncate = false);

@@ -129,6 +129,17 @@ TEST_F(Targets, AMissedTargetIsReportedBeforeTheEvidenceIsEnough) {
     EXPECT_EQ(harm(), "");
 }
 
+TEST_F(Targets, AJobThatOutlastsItsPairCountsForNeitherArmAndIsNotHidden) {
+    run(2, [](std::size_t) {});
+    run(12, [&](std::size_t) {
+        job("gold/acme", 1s);
+        job("gold/slow", 130s, 1, -118s);
+        job("free/slow", 130s, 1, -118s);
+    });
+    EXPECT_THAT(verdict().text, HasSubstr("count for neither arm: 22, such as those of gold/slow"));
+    EXPECT_THAT(verdict().text, testing::Not(HasSubstr("meet every target")));
+}
+
 TEST_F(Targets, AJobCountsOnlyIfItsPeriodLeftItTheTimeToBeLate) {
     run(12, [&](std::size_t arm) {
         job("gold/early", arm == 0 ? 1s : 9s, 1, 9s);

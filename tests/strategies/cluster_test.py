@@ -1,5 +1,6 @@
 """One verdict for all brokers of a database, and brokers whose routes differ."""
 import random
+import socket
 
 from guard_test import KEYS, OwnBrokers, experiment_of
 from harness.broker import Broker
@@ -80,7 +81,11 @@ class Cluster(OwnBrokers):
                 broker.ctl("reload")
             return self.broker.call("system/candidates")["differences"]
 
-        self.assertIn("routes or sources: 2 of 2. Reload each:\n  second\n  third",
+        self.others[0].kill()
+        self.others[0].start()
+        names = [f"{name} at {socket.gethostname()}:{broker.port}"
+                 for name, broker in zip(("first", "second", "third"), self.all)]
+        self.assertIn(f"routes or sources: 2 of 2. Reload each:\n  {names[1]}\n  {names[2]}",
                       self.edit_and_reload(self.broker, "+ 0.3", "+ 0.2"))
         self.assertIn("1 of 2", self.edit_and_reload(self.others[0], "+ 0.3", "+ 0.2"))
         self.assertIn(PARTIAL, experiment_of(self.broker)["verdict"])
@@ -88,7 +93,7 @@ class Cluster(OwnBrokers):
         self.broker.sql("update queen.broker_routes set seen_at = seen_at + interval '2 minutes'")
         self.move_clock("2 minutes")
         difference, = differences()
-        self.assertEqual((difference["route"], difference["brokers"]), ("exports", [["first", "second"], ["third"]]))
+        self.assertEqual((difference["route"], difference["brokers"]), ("exports", [names[:2], names[2:]]))
         self.assertEqual(self.broker.log().count(difference["message"]), 1)
         self.assertIn(difference["message"], self.broker.ctl("candidates").stdout)
         self.assertIn("\nqueen_differing_routes 1\n", self.broker.http("GET", "/metrics/prometheus")[1])

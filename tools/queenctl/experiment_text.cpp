@@ -65,15 +65,16 @@ void print_missed(std::ostream& out, const char* title, json::Value arms, json::
     if (missed.size() == 0) {
         return;
     }
-    TextTable table({{title}, {"TARGET"}, {"WORSE ARM"}, {"LATE A", true}, {"LATE B", true}});
+    TextTable table({{title}, {"TARGET"}, {"MISSED BY"}, {"LATE A", true}, {"LATE B", true}});
     for (std::size_t i = 0; i < missed.size(); ++i) {
         const json::Value row = missed.at(i);
         const auto late = [&](const char* arm) {
             return to_plain(row[arm]["late"]) + " of " + to_plain(row[arm]["jobs"]);
         };
         const bool is_a = row["arm"].string() == "a";
+        const std::string arm = (is_a ? "A: " : "B: ") + to_plain(arms.at(is_a ? 0 : 1)["source"]);
         table.add({to_plain(row["customer"]), to_plain(row["target"]),
-                   (is_a ? "A: " : "B: ") + to_plain(arms.at(is_a ? 0 : 1)["source"]), late("a"),
+                   row["missedByBoth"].boolean() == true ? arm + " and the other" : arm, late("a"),
                    late("b")});
     }
     table.print(out << "\n");

@@ -28,6 +28,7 @@ interface Missed extends Record<Side, Counts> {
   customer: string;
   target: string;
   arm: Side;
+  missedByBoth: boolean;
 }
 
 /** The results of one customer under each arm. */
@@ -128,7 +129,7 @@ export function Experiment({ queue, arms, results }: { queue: string; arms: Arm[
   const missedColumns = (title: string): Column<Missed>[] => [
     { title, cell: ({ customer }) => customer },
     { title: 'Target', cell: ({ target }) => target },
-    { title: 'Worse arm', cell: ({ arm }) => label(arm) },
+    { title: 'Missed by', cell: ({ arm, missedByBoth }) => label(arm) + (missedByBoth ? ' and the other' : '') },
     { title: 'Late jobs of A', kind: 'number', cell: ({ a }) => late(a) },
     { title: 'Late jobs of B', kind: 'number', cell: ({ b }) => late(b) },
   ];

@@ -33,6 +33,11 @@ double JobCounts::late_share() const noexcept {
     return jobs == 0 ? 0 : static_cast<double>(late) / static_cast<double>(jobs);
 }
 
+void OverdueJobs::add(const OverdueJobs& other) {
+    jobs += other.jobs;
+    customer = other.jobs > 0 ? other.customer : customer;
+}
+
 void GroupCounts::use_names(const CustomerNames& others) {
     if (!names.agrees_with(others)) {
         customers.clear();
@@ -49,6 +54,7 @@ void GroupCounts::add(GroupCounts other) {
     other.use_names(both);
 
     has_claimed |= other.has_claimed;
+    overdue.add(other.overdue);
     add_customers(customers, other.customers);
     for (const std::size_t arm : {0U, 1U}) {
         arms.at(arm).add(other.arms.at(arm));

@@ -85,6 +85,15 @@ Entry& entry_of_target(std::vector<Entry>& entries, std::size_t target) {
     return entries.emplace_back(Entry{.target = target});
 }
 
+/// Late jobs that were claimed after their pair had been judged, so that they count for no arm.
+struct OverdueJobs {
+    std::int64_t jobs = 0;
+    std::string customer{}; ///< of the latest
+
+    void add(const OverdueJobs& other);
+    auto fields(this auto& self) { return std::tie(self.jobs, self.customer); }
+};
+
 struct GroupCounts {
     bool has_claimed = false; ///< also in the time that is not measured
     std::array<ArmWork, 2> arms{};
@@ -92,13 +101,14 @@ struct GroupCounts {
     ListedCustomers customers{};
     std::array<CustomerWaits, 2> waits{}; ///< for the metric `wait`
     std::unordered_map<std::string, std::vector<TargetCounts>> targets{};
+    OverdueJobs overdue{};
 
     /// Forgets the customers if `others` defines them differently.
     void use_names(const CustomerNames& others);
     void add(GroupCounts other);
     auto fields(this auto& self) {
         return std::tie(self.has_claimed, self.arms, self.names, self.customers, self.waits,
-                        self.targets);
+                        self.targets, self.overdue);
     }
 };
 

@@ -93,6 +93,13 @@ void Experiment::record(const plugin::Scope& scope, std::size_t arm, const ArmWo
         if (!part.redelivered && part.stored_at >= start && schedule.is_measured(part.stored_at)) {
             add_wait(*group, customer, part, time);
         }
+        const auto covers = [&](const settings::WaitTarget& target) {
+            return matches_key(target.pattern, part.partition);
+        };
+        if (!part.redelivered && schedule.pair_at(std::max(part.stored_at, start)) < pair - 1 &&
+            std::ranges::any_of(design_.criterion.targets, covers)) {
+            counts.overdue.add({part.messages, customer});
+        }
     }
 }
 

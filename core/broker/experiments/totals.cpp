@@ -97,6 +97,7 @@ void ExperimentTotals::add(PairCounts pair, const Design& design, bool has_all_b
             add_work(group, counts, design.schedule, has_all_brokers);
         }
         group.has_claimed |= counts.has_claimed;
+        group.overdue.add(counts.overdue);
         add_waits(group, counts, design.criterion);
         add_targets(*this, group.tally, counts, design.criterion);
     }

@@ -33,10 +33,11 @@ struct GroupTotals {
     CustomerNames names{};
     ListedCustomers customers{};
     TargetTally tally{};
+    OverdueJobs overdue{};
 
     auto fields(this auto& self) {
         return std::tie(self.has_claimed, self.pairs, self.backlogged, self.samples, self.names,
-                        self.customers, self.tally);
+                        self.customers, self.tally, self.overdue);
     }
 };
 

@@ -141,11 +141,18 @@ std::string describe_undecided(std::span<const MissedTarget> undecided, const La
                                      : std::format(", and {} more targets are missed", others));
 }
 
+std::string describe_overdue(const OverdueJobs& overdue) {
+    return std::format("; jobs that missed their target by so long that they count for neither "
+                       "arm: {}, such as those of {}",
+                       format_number(static_cast<double>(overdue.jobs)), overdue.customer);
+}
+
 /// The verdict of the metrics, with what is known of the targets so far.
 ExperimentVerdict with_targets(ExperimentVerdict verdict, const GroupAnalysis& group,
                                const Labels& labels) {
     if (group.undecided.empty()) {
-        verdict.text += group.totals->tally.customers() > 0 ? "; both arms meet every target" : "";
+        const bool are_met = group.totals->tally.customers() > 0 && group.totals->overdue.jobs == 0;
+        verdict.text += are_met ? "; both arms meet every target" : "";
     } else if (const std::string missed = describe_undecided(group.undecided, labels);
                verdict.outcome == Outcome::not_enough_data) {
         verdict.text = "not enough data: " + missed;
@@ -178,7 +185,7 @@ bool is_comparable(std::size_t metric, const GroupTotals& group, bool has_all_br
 std::string caveats(const GroupTotals& group, const Criterion& criterion,
                     const Deciding& deciding) {
     const std::string& keys = criterion.keys;
-    std::string text;
+    std::string text = group.overdue.jobs > 0 ? describe_overdue(group.overdue) : "";
     if (is_backlogged(group)) {
         text += "; lag is not compared, because a backlog has outlasted the periods";
     }
@@ -252,6 +259,13 @@ std::string describe_targets(const std::vector<GroupAnalysis>& groups, const Lab
     if (undecided != groups.end()) {
         return "; in the queue " + std::get<1>(undecided->key) + ", " +
                describe_undecided(undecided->undecided, labels);
+    }
+    OverdueJobs overdue;
+    for (const GroupAnalysis& group : groups) {
+        overdue.add(group.totals->overdue);
+    }
+    if (overdue.jobs > 0) {
+        return describe_overdue(overdue);
     }
     const auto is_judged = [](const auto& group) { return group.totals->tally.customers() > 0; };
     return std::ranges::any_of(groups, is_judged) ? "; both arms meet every target" : "";

@@ -28,9 +28,10 @@ struct BrokerRow {
     std::string broker;
     std::vector<std::string> names, digests;
 };
-const Query<std::vector<BrokerRow>(Uuid process, Text server_id, std::vector<RouteArgument>)>
+const Query<std::vector<BrokerRow>(Uuid process, Text server_id, Text address,
+                                   std::vector<RouteArgument>)>
     kReportRoutes{"report_routes",
-                  "select * from queen.report_routes_v1($1, $2, $3)",
+                  "select * from queen.report_routes_v1($1, $2, $3, $4)",
                   {.repeat = Repeat::once}};
 const Query<void(Uuid process)> kWithdrawRoutes{
     "withdraw_routes", "select queen.withdraw_routes_v1($1)", {.repeat = Repeat::once}};
@@ -118,10 +119,9 @@ Task<Result<bool>> ClusterRoutes::lift(std::string stop) {
 
 Task<Result<ClusterRoutes::Others>>
 ClusterRoutes::report(std::shared_ptr<const Sources::Table> table) {
-    QUEEN_TRY(
-        const auto rows,
-        with_.database.run(
-            kReportRoutes(with_.process, with_.server_id, routes_of(*table)).in(lane_of(*table))));
+    QUEEN_TRY(const auto rows, with_.database.run(kReportRoutes(with_.process, with_.server_id,
+                                                                with_.address, routes_of(*table))
+                                                      .in(lane_of(*table))));
     next_report_ = with_.clock.now() + kReportInterval;
     std::vector<BrokerRoutes> brokers; // this one is the first
     Others others{.count = rows.size() - 1, .differing = {}};

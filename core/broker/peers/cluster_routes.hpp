@@ -29,6 +29,7 @@ public:
         const Clock& clock;
         Uuid process; ///< as in the broker's heartbeat
         std::string server_id;
+        std::string address; ///< the name of its host, and its port
         std::function<void(const std::string&)> warn;
         SplitExchange::StopChanged stop_changed;
     };

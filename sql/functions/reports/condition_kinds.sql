@@ -61,7 +61,7 @@ LANGUAGE sql IMMUTABLE AS $$
      'Read the broker''s log. Make the call that it names faster, or give the broker more CPU.'),
     ('experiment_stopped', true, NULL, 'The guard has stopped arm b of the queue''s route, so arm a serves alone.',
      'Correct the plugin or its options and reload, or remove the split. To try it again unchanged, run '
-     'queenctl candidates lift.'),
+     'queenctl candidates lift with the route''s pattern.'),
     ('declaration_failed', true, NULL, 'The queue does not have the options that a worker declares.',
      'Correct the code or the worker''s role, or set the values with queenctl queues configure.'),
     ('declaration_conflict', true, NULL, 'Two applications declare different values, so the stored one stays.',
