@@ -125,6 +125,7 @@ queen_library(broker
     jobs/output.cpp
     workflows/entities.cpp
     workflows/repair.cpp
+    workflows/replay.cpp
     workflows/steps.cpp
     maintenance/lease_purge.cpp
     retention/retention.cpp

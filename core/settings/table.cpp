@@ -54,8 +54,8 @@ constexpr std::array kOptions{
            0,
            0,
            "",
-           "Name that identifies this broker to its peers. With auto, it is the host name, or "
-           "queen- followed by 8 hex digits if there is none.",
+           "Name that identifies this broker to its peers. With auto, it is $HOSTNAME, or "
+           "queen- followed by 8 hex digits if that is not set.",
            {"QUEEN_SERVER_ID"},
            [](Settings& s, Value v) { s.server_id = std::move(v.text); }},
 

@@ -72,17 +72,17 @@ const Query<std::optional<Signalled>(Tenant, Text queue, Text id, Text topic,
                " and not queen.is_job_staged_v1($1, $2, $8)",
                {.lane = Lane::ack, .growth = Growth::data}};
 const Query<std::vector<RecordRow>(Tenant, Text queue, Text id, std::optional<Uuid> uid,
-                                   std::int64_t max_bytes, StagedId)>
+                                   std::int64_t max_bytes, StagedId, bool for_replay)>
     kReadSteps{"job_steps",
                R"sql(
 select bytes, j.waits_for, j.failed_step, f.fan_outs, j.holder_cancelled is true,
        coalesce(j.restarts, 0), coalesce(f.forgotten::text, ''), f.uncertain, f.timed_out,
-       o.has_log is true, coalesce(o.saved_bytes, 0), r.record
-from queen.job_step_bytes_v1($1, $2, $3, $4) bytes
+       coalesce(f.unread::text, ''), o.has_log is true, coalesce(o.saved_bytes, 0), r.record
+from queen.job_step_bytes_v1($1, $2, $3, $4, $7) bytes
 left join queen.job_output_v1($1, $2, $3, $4) o on true
-left join lateral (select * from queen.job_steps_v4($1, $2, $3, $4) where bytes <= $5 offset 0) j on true
+left join lateral (select * from queen.job_steps_v4($1, $2, $3, $4, $7) where bytes <= $5 offset 0) j on true
 left join lateral (select generate_subscripts(j.records, 1), unnest(j.records)) r (n, record) on true
-left join lateral (select j.fan_outs, j.forgotten, j.uncertain, j.timed_out
+left join lateral (select j.fan_outs, j.forgotten, j.uncertain, j.timed_out, j.unread
                    where coalesce(r.n, 1) = 1 offset 0) f on true
 where not queen.is_job_staged_v1($1, $2, $6))sql",
                {.lane = Lane::pop, .repeat = Repeat::once}};
@@ -282,9 +282,9 @@ Task<Result<bool>> send_to_job(Engine& engine, JobName job, std::string_view top
 }
 
 Task<Result<Sized<JobSteps>>> read_steps(Engine& engine, JobName job, std::optional<Uuid> uid,
-                                         std::int64_t max_bytes) {
+                                         bool for_replay, std::int64_t max_bytes) {
     const auto bind = [&](StagedId staged) {
-        return kReadSteps(job.tenant, job.queue, job.id, uid, max_bytes, staged);
+        return kReadSteps(job.tenant, job.queue, job.id, uid, max_bytes, staged, for_replay);
     };
     QUEEN_TRY(auto rows, run_when_relayed<std::vector<RecordRow>>(engine, job, bind));
     if (rows.empty()) {

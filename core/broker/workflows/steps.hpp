@@ -100,6 +100,7 @@ struct SagaFacts {
     std::int32_t restarts = 0;
     std::string forgotten; ///< a JSON object
     std::vector<std::string> uncertain, timed_out;
+    std::string unread; ///< a JSON object with the number of messages of each topic
 };
 
 /// See job_output_v1.
@@ -128,8 +129,9 @@ Task<Result<bool>> signal_job(Engine& engine, JobName job, std::string_view name
 Task<Result<bool>> send_to_job(Engine& engine, JobName job, std::string_view topic,
                                const JobMessage& message);
 /// @param uid names the job in place of its id, which a new job may have taken
+/// @param for_replay leaves out the records of unread messages
 /// @errors not_found, undecryptable
 Task<Result<Sized<JobSteps>>> read_steps(Engine& engine, JobName job, std::optional<Uuid> uid,
-                                         std::int64_t max_bytes);
+                                         bool for_replay, std::int64_t max_bytes);
 
 } // namespace queen::broker

@@ -94,7 +94,15 @@ Result<std::optional<Uuid>> read_uid(const Query& query) {
 Response get_steps(Call& call) {
     QUEEN_TRY(const auto job, job_in_path(call));
     QUEEN_TRY(const auto uid, read_uid(call.query()));
-    const auto read = std::bind_front(broker::read_steps, std::ref(call.engine()), job, uid);
+    QUEEN_TRY(const auto for_replay, call.query().boolean("replay"));
+    if (for_replay.value_or(false)) {
+        const auto read = std::bind_front(broker::read_replay, std::ref(call.engine()), job, uid);
+        const auto render = [&](const broker::ReplayListing& replay) {
+            return render_replay(replay, call.queues());
+        };
+        QUEEN_RETURN(read_within_budget(call, read, render));
+    }
+    const auto read = std::bind_front(broker::read_steps, std::ref(call.engine()), job, uid, false);
     QUEEN_RETURN(read_within_budget(call, read, render_steps));
 }
 

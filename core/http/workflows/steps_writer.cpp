@@ -90,6 +90,9 @@ void write_saga_facts(json::Writer& out, const broker::JobSteps& steps) {
     }
     write_step_names(out, "uncertain", steps.saga.uncertain);
     write_step_names(out, "timedOut", steps.saga.timed_out);
+}
+
+void write_unread(json::Writer& out, const broker::JobSteps& steps) {
     out.key("messages").begin_array();
     for (const StepRecord& record : steps.records) {
         if (record.is_unread()) {
@@ -100,6 +103,55 @@ void write_saga_facts(json::Writer& out, const broker::JobSteps& steps) {
         }
     }
     out.end_array();
+}
+
+void write_child(json::Writer& out, const broker::Child& child, const auth::QueueLimit& allowed) {
+    const bool shown = child.queue ? allowed.allows(*child.queue) : !allowed.limited();
+    out.begin_object().key("index").integer(child.index).key("jobId").string(child.job_id);
+    write_optional(out, "queue", child.queue);
+    write_optional(out, "outcome", child.outcome);
+    write_optional(out, "state", child.state);
+    write_optional(out, "error", shown ? child.error : std::nullopt);
+    if (shown && child.result) {
+        out.key("result").raw(*child.result);
+    }
+    out.end_object();
+}
+
+template <class WriteMessages>
+std::string render_listing(const broker::JobSteps& steps,
+                           const std::map<std::string, broker::Child>& only_children,
+                           const auth::QueueLimit& allowed, WriteMessages write_messages) {
+    constexpr std::size_t kRecordOverhead = 1'024;
+    std::size_t size = kRecordOverhead;
+    for (const StepRecord& record : steps.records) {
+        size += record.value.size() + kRecordOverhead;
+    }
+    for (const auto& [name, child] : only_children) {
+        size += (child.result ? child.result->size() : 0) + kRecordOverhead;
+    }
+    std::string body;
+    body.reserve(size); // growing would need three times as much
+    json::Writer out(body);
+    write_optional(out.begin_object(), "waitsFor", steps.waits_for);
+    out.key("children").begin_array();
+    for (const auto& [name, created, finished] : steps.fan_outs) {
+        out.begin_object().key("name").string(name).key("created").integer(created);
+        out.key("finished").integer(finished);
+        if (const auto only = only_children.find(name); only != only_children.end()) {
+            write_child(out.key("child"), only->second, allowed);
+        }
+        out.end_object();
+    }
+    out.end_array();
+    write_saga_facts(out, steps);
+    write_messages(out);
+    write_optional(out, "failedStep", steps.failed_step);
+    write_records(out, "steps", steps.records, &StepRecord::is_entry);
+    write_records(out, "pending", steps.records, &StepRecord::is_pending);
+    write_records(out, "signals", steps.records, &StepRecord::is_signal, false);
+    out.end_object();
+    return body;
 }
 
 } // namespace
@@ -153,28 +205,13 @@ std::string render_created_children(const broker::CreatedChildren& created) {
 }
 
 std::string render_steps(const broker::JobSteps& steps) {
-    constexpr std::size_t kRecordOverhead = 1'024;
-    std::size_t size = kRecordOverhead;
-    for (const StepRecord& record : steps.records) {
-        size += record.value.size() + kRecordOverhead;
-    }
-    std::string body;
-    body.reserve(size); // growing would need three times as much
-    json::Writer out(body);
-    write_optional(out.begin_object(), "waitsFor", steps.waits_for);
-    out.key("children").begin_array();
-    for (const auto& [name, created, finished] : steps.fan_outs) {
-        out.begin_object().key("name").string(name).key("created").integer(created);
-        out.key("finished").integer(finished).end_object();
-    }
-    out.end_array();
-    write_saga_facts(out, steps);
-    write_optional(out, "failedStep", steps.failed_step);
-    write_records(out, "steps", steps.records, &StepRecord::is_entry);
-    write_records(out, "pending", steps.records, &StepRecord::is_pending);
-    write_records(out, "signals", steps.records, &StepRecord::is_signal, false);
-    out.end_object();
-    return body;
+    return render_listing(steps, {}, {}, [&](json::Writer& out) { write_unread(out, steps); });
+}
+
+std::string render_replay(const broker::ReplayListing& replay, const auth::QueueLimit& allowed) {
+    return render_listing(replay.steps, replay.only_children, allowed, [&](json::Writer& out) {
+        out.key("unread").raw(replay.steps.saga.unread);
+    });
 }
 
 std::string render_children(std::span<const broker::Child> children, std::size_t limit,
@@ -185,16 +222,7 @@ std::string render_children(std::span<const broker::Child> children, std::size_t
     children.size() > limit ? out.integer(children[limit - 1].index) : out.null();
     out.key("children").begin_array();
     for (const broker::Child& child : children.first(std::min(limit, children.size()))) {
-        const bool shown = child.queue ? allowed.allows(*child.queue) : !allowed.limited();
-        out.begin_object().key("index").integer(child.index).key("jobId").string(child.job_id);
-        write_optional(out, "queue", child.queue);
-        write_optional(out, "outcome", child.outcome);
-        write_optional(out, "state", child.state);
-        write_optional(out, "error", shown ? child.error : std::nullopt);
-        if (shown && child.result) {
-            out.key("result").raw(*child.result);
-        }
-        out.end_object();
+        write_child(out, child, allowed);
     }
     out.end_array().end_object();
     return body;

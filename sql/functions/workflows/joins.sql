@@ -167,3 +167,18 @@ BEGIN
       AND (p_outcome IS NULL OR p_outcome = coalesce(c.outcome, 'unfinished'))
     ORDER BY c.n LIMIT p_limit;
 END $$;
+
+-- The child of each join that has finished with exactly one. Their outcomes do not change any more.
+CREATE OR REPLACE FUNCTION queen.only_children_v1(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
+RETURNS TABLE (step text, queue text, job_id text, outcome text, error text, result bytea, encrypted boolean)
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    v_uid uuid := (SELECT j.run_id FROM queen._named_job(p_tenant, p_queue, p_id, p_uid) j);
+BEGIN
+    RETURN QUERY
+    SELECT s.name COLLATE "default", (SELECT q.name::text FROM queen.queues q WHERE q.id = c.queue_id),
+           c.job_id COLLATE "default", c.outcome, c.error, c.result, c.encrypted IS TRUE
+    FROM queen.job_steps s, LATERAL (SELECT * FROM queen.job_children c WHERE c.run_id = v_uid AND c.step = s.name
+                                     ORDER BY c.n DESC LIMIT 1) c
+    WHERE s.run_id = v_uid AND s.kind = 'children' AND c.n = 0 AND c.outcome IS NOT NULL;
+END $$;

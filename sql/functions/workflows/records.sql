@@ -77,20 +77,23 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- The size of a job's records, which it does not read. There is no row for an unknown job.
-CREATE OR REPLACE FUNCTION queen.job_step_bytes_v1(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
+CREATE OR REPLACE FUNCTION queen.job_step_bytes_v1(
+    p_tenant uuid, p_queue text, p_id text, p_uid uuid, p_for_replay boolean DEFAULT false)
 RETURNS SETOF bigint
 LANGUAGE plpgsql STABLE ROWS 1 SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
     RETURN QUERY SELECT (SELECT coalesce(sum(octet_length(s.value)), 0) FROM queen.job_steps s
-                         WHERE s.run_id = j.run_id AND s.name > '')
+                         WHERE s.run_id = j.run_id AND s.name > '' AND NOT (p_for_replay AND s.kind = 'unread'))
                  FROM queen._named_job(p_tenant, p_queue, p_id, p_uid) j;
 END $$;
 
 -- The records of a job in the order of completion, and its steps that have children. There is no row for an unknown
--- job. docs/reference/http/steps.md describes the columns.
-CREATE OR REPLACE FUNCTION queen.job_steps_v4(p_tenant uuid, p_queue text, p_id text, p_uid uuid)
+-- job. docs/reference/http/steps.md describes the columns. For a replay, it only counts the unread messages.
+CREATE OR REPLACE FUNCTION queen.job_steps_v4(
+    p_tenant uuid, p_queue text, p_id text, p_uid uuid, p_for_replay boolean DEFAULT false)
 RETURNS TABLE (waits_for text, failed_step text, records queen.step_record_v2[], fan_outs queen.fan_out[],
-               holder_cancelled boolean, restarts integer, forgotten jsonb, uncertain text[], timed_out text[])
+               holder_cancelled boolean, restarts integer, forgotten jsonb, uncertain text[], timed_out text[],
+               unread jsonb)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_now timestamptz := queen._clock();
@@ -99,10 +102,14 @@ BEGIN
     SELECT j.waits_for, queen._failed_step(j), coalesce(r.listed, '{}'), queen._fan_outs(j.run_id),
            (j.outcome = 'cancelled' OR j.follows IS NOT NULL AND queen._waits_for_predecessor(j)) IS TRUE,
            coalesce(j.restarts, 0), coalesce(j.forgotten, '{}'),
-           CASE WHEN r.has_doubts THEN queen._uncertain_steps(j.run_id) ELSE '{}' END, coalesce(r.expired, '{}')
+           CASE WHEN r.has_doubts THEN queen._uncertain_steps(j.run_id) ELSE '{}' END, coalesce(r.expired, '{}'),
+           coalesce((SELECT jsonb_object_agg(t.topic, t.count)
+                     FROM (SELECT topic, count(*) FROM unnest(r.topics) topic GROUP BY 1) t), '{}')
     FROM queen._named_job(p_tenant, p_queue, p_id, p_uid) j, LATERAL (
         SELECT array_agg(queen._step_record(s, v_now) ORDER BY coalesce(s.seq, 0), s.place, s.at, s.name)
-                   FILTER (WHERE s.kind NOT IN ('list', 'read', 'interrupted', 'cancelling', 'stopping')) AS listed,
+                   FILTER (WHERE s.kind NOT IN ('list', 'read', 'interrupted', 'cancelling', 'stopping')
+                             AND NOT (p_for_replay AND s.kind = 'unread')) AS listed,
+               array_agg(s.topic) FILTER (WHERE s.kind = 'unread') AS topics,
                bool_or(s.kind IN ('unstorable', 'interrupted')) AS has_doubts,
                array_agg(s.name COLLATE "default") FILTER (  -- not a join that the job has stopped early
                    WHERE s.kind = 'timeout' AND s.sleeps IS NOT TRUE

@@ -11,6 +11,7 @@ export const MAX_SIGNALS_OF_WAIT = 100;
 
 /** What follows a job's path in the route that lists its steps. */
 export const LISTING_PATH = '/steps';
+export const REPLAY_PATH = '/steps?replay=true';
 
 /** The name under which a job that runs at most once records its start. */
 export const START_RECORD = '$start';
@@ -89,6 +90,8 @@ export interface StepResponse extends Partial<Entry>, Resets {
   pending?: Pending[];
   signals?: { name: string }[];
   messages?: UnreadMessage[];
+  /** In a listing for a replay, the number of unread messages of each topic replaces `messages`. */
+  unread?: Record<string, number>;
   /** The job is cancelled, and the listing may be that of its successor. */
   holderCancelled?: boolean;
   hasLog?: boolean;
@@ -97,8 +100,16 @@ export interface StepResponse extends Partial<Entry>, Resets {
   uncertain?: string[];
   timedOut?: string[];
   /** The lists of children in a listing of steps, and otherwise a page of one list. */
-  children?: { name: string; created?: number; finished?: number }[] | ChildRow[];
+  children?: ChildList[] | ChildRow[];
   next?: number | null;
+}
+
+export interface ChildList {
+  name: string;
+  created?: number;
+  finished?: number;
+  /** In a listing for a replay, if the list has finished with exactly one child. */
+  child?: ChildRow;
 }
 
 export type ChildRow = Omit<ChildOutcome, 'state'> & { outcome: ChildOutcome['state']; state?: string | null };

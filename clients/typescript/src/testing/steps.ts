@@ -147,6 +147,9 @@ export class CapturedSteps {
       children: [],
       signals: [...this.#signals.keys()].map((name) => ({ name })),
       messages: [...this.#unread.values()],
+      unread: Object.fromEntries(
+        [...Map.groupBy(this.#unread.values(), ({ topic }) => topic)].map(([topic, all]) => [topic, all.length]),
+      ),
       uncertain: [...new Set([...cutOff, ...names('unstorable')])].sort(),
       timedOut: names('timeout').sort(),
       restarts: this.#restarts,

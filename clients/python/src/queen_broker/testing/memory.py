@@ -1,6 +1,7 @@
 """The broker's rules for the steps of one job, in memory. Only the test mode uses it."""
 import itertools
 from collections import Counter
+from collections import Counter
 from collections.abc import Callable
 from operator import itemgetter
 from time import time
@@ -75,6 +76,7 @@ class StoredSteps:
         return {"steps": list(self.entries.values()), "signals": list(self.signals.values()),
                 "pending": self._remaining(list(self.pending), now),
                 "messages": list(self._unread.values()), "timedOut": sorted(names("timeout")),
+                "unread": Counter(each["topic"] for each in self._unread.values()),
                 "uncertain": sorted((self._interrupted - names("step")) | names("unstorable")),
                 "restarts": self.restarts, "forgotten": self._forgotten}
 

@@ -7,7 +7,9 @@
 // To halt is to end the attempt whatever its handler does.
 import { describe, StepError } from '../../base/errors.js';
 import {
-  LISTING_PATH,
+  REPLAY_PATH,
+  type ChildList,
+  type ChildRow,
   members,
   RENEW,
   type Entry,
@@ -60,7 +62,9 @@ export class Journal {
    * pending record was begun with requests that have no list id. Each such request starts its children at once,
    * whereas with an id none starts before the list is complete. That list must go on without an id.
    */
-  lists: string[] = [];
+  readonly lists: string[] = [];
+  /** The child of each list that had finished with exactly one, by the name of its step. */
+  readonly onlyChildren = new Map<string, ChildRow>();
   /**
    * Whether the job may have unread messages: it had some at the start, has reached a receive, or has released a wait.
    */
@@ -83,12 +87,12 @@ export class Journal {
     const job = this.#job;
     const replay = this.#replay;
     const { resumes } = replay.rules; // true for a workflow, and false for a task
-    const listing = await replay.send('read', LISTING_PATH);
+    const listing = await replay.send('read', REPLAY_PATH);
     if (!listing) return;
     if (listing.status === 'rejected') return replay.halt(new StepError(listing.error));
     // This job is cancelled, and the listing may already be that of a newer job with the same id.
     if (listing.holderCancelled) return job.interrupt('cancelled');
-    this.hasMail = !!listing.messages?.length;
+    this.hasMail = Object.keys(listing.unread!).length > 0;
     if (listing.outputBytes !== undefined) job[OUTPUT].resume(listing);
     for (const entry of listing.steps!) this.entries.set(entry.name, entry);
     for (const pending of listing.pending!) this.pending.set(pending.name, pending);
@@ -103,7 +107,10 @@ export class Journal {
       if (resumes && (!parent || races.length > 0)) this.ahead.add(name);
     }
     this.forgotten = new Map(Object.entries(listing.forgotten ?? {}));
-    this.lists = (listing.children as { name: string }[]).map(({ name }) => name);
+    for (const { name, child } of listing.children as ChildList[]) {
+      this.lists.push(name);
+      if (child) this.onlyChildren.set(name, child);
+    }
   }
 
   get records(): (Entry | Pending)[] {

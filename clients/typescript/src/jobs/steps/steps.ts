@@ -384,8 +384,12 @@ export class Steps {
       throw this.#endAt(name, new StepTimeoutError(`the children of step ${name} have not finished in time`));
     }
     const counts = entry.value as ChildCounts;
-    const read = (...request: StepRequest) =>
-      this.#lifecycle.request((operation) => this.#lifecycle.send(operation, ...request));
+    const read = async (...request: StepRequest) => {
+      const child = this.#journal.onlyChildren.get(name);
+      this.#journal.onlyChildren.delete(name); // the handler may change it
+      if (child) return { children: [child] };
+      return this.#lifecycle.request((operation) => this.#lifecycle.send(operation, ...request));
+    };
     return [{ ...counts, failed: counts.total - counts.completed, outcomes: () => readOutcomes(read, name) }, entry];
   }
 

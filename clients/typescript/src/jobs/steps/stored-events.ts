@@ -8,11 +8,11 @@ export class StoredEvents {
   /** The number of messages of each topic, without those that a poll has taken since. */
   readonly #unread = new Map<string, number>();
 
-  load({ pending = [], children = [], signals = [], messages = [] }: StepResponse): void {
+  load({ pending = [], children = [], signals = [], unread = {} }: StepResponse): void {
     for (const { name, remainingMs } of pending) if (remainingMs === 0) this.#over.add(name);
     for (const list of children) if ('name' in list && list.finished === list.created) this.#over.add(list.name);
     for (const { name } of signals) this.#signals.add(name);
-    for (const { topic } of messages) this.#count(topic, 1);
+    for (const [topic, count] of Object.entries(unread)) this.#count(topic, count);
   }
 
   /** Records the entries that a poll has finished. */

@@ -8,7 +8,7 @@ import { lacksKey } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Attempt } from '../../jobs/attempt.js';
 import { RELEASED, UNDECRYPTABLE, type Outcome } from '../../jobs/outcome.js';
-import { LISTING_PATH, members, START_RECORD, type StepResponse } from '../../protocol/steps.js';
+import { members, REPLAY_PATH, START_RECORD, type StepResponse } from '../../protocol/steps.js';
 
 /** The outcome of a job whose start cannot be recorded for now. The delay is a guess. */
 const LATER: Outcome = { status: 'postponed', delayMs: 5000 };
@@ -30,7 +30,7 @@ export async function runAtMostOnce(job: Attempt, log: Logger, run: () => Promis
   let version = 0;
   // A first delivery without steps has no record to read.
   if (job.jobId !== undefined && (job.hasSteps || job.attempt > 1)) {
-    const listing = await job.link('read', LISTING_PATH);
+    const listing = await job.link('read', REPLAY_PATH);
     if (!listing.pending) return notStarted(job, log, listing); // only a failed read lacks this list
     const record = listing.pending.find(({ name }) => name === START_RECORD);
     if (record?.value === job.messageId) return INTERRUPTED;

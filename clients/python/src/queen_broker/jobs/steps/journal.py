@@ -30,7 +30,7 @@ from ...base.background import Mailbox
 from ...base.greenlets import running_loop
 from ...errors import QueenError, StepError, Unwind
 from ...protocol.identity import Resets
-from ...protocol.message import STEPS_LISTING
+from ...protocol.message import REPLAY_LISTING
 from ..interruption import Interruption
 from .job_protocol import StepJob
 from .race_names import labels_in
@@ -78,6 +78,8 @@ class Journal:
         Each such request starts its children at once, whereas with an id none starts before the
         list is complete. Some have thus started, so `children.create` must go on without an id.
         """
+        self.only_children: dict[str, Any] = {}
+        """The child of each fan-out that had finished with exactly one, by the name of its step."""
         self.unsaved: list[Any] = []
         """The entries of the failed and cancelled steps that the handler has seen. They are saved
         only if it goes on to another operation, so that otherwise a retry runs those steps again.
@@ -115,11 +117,11 @@ class Journal:
 
     async def load(self) -> None:
         """Reads the job's records from the broker. The worker calls this before the handler."""
-        listing = await self.request("read", STEPS_LISTING)
+        listing = await self.request("read", REPLAY_LISTING)
         self._job._resets = Resets.of(listing)
         if listing.get("holderCancelled"):  # the listing may be that of a newer job with this id
             self._interrupt("cancelled")
-        self.has_mail = bool(listing["messages"])
+        self.has_mail = bool(listing["unread"])
         if "outputBytes" in listing:
             self._job._with_output().resume(listing)
         self.unreached = {each["name"]: each for each in listing["steps"]}
@@ -127,12 +129,14 @@ class Journal:
         self.takes.load(listing["steps"], self.pending.values())
         self._signals = {*(each["name"] for each in listing["signals"]),
                          *(each.get("signal") for each in listing["steps"])}
-        self._unread.update(each["topic"] for each in listing["messages"])
+        self._unread.update(listing["unread"])
         self._over = {each["name"] for each in listing["children"]
                       if each["finished"] == each["created"]}
         self._over |= {name for name, each in self.pending.items() if each.get("remainingMs") == 0}
         self.names = {*self.unreached, *self.pending}
         self.older_lists = {each["name"] for each in listing["children"]} - self.names
+        self.only_children = {each["name"]: each["child"] for each in listing["children"]
+                              if "child" in each}
         self._highest = max((each.get("seq") or 0 for each in listing["steps"]), default=0)
         records = self.unreached | self.pending
         self.unreached_in_races = {name: races for name, each in records.items()

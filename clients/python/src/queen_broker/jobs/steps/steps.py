@@ -238,8 +238,13 @@ class Steps:
                 operation, f"the children of step {name} have not finished in time")
         total, completed, dead, cancelled, removed = map(entry["value"].get, children.COUNTS)
         path = f"children?{urlencode({'name': name, 'limit': 100})}&after="
-        return Children(total, completed, dead, cancelled, removed,
-                        lambda after: self._request("read", f"{path}{after}")), entry
+
+        async def read(after: int) -> Any:
+            if child := self.journal.only_children.pop(name, None):  # the handler may change it
+                return {"children": [child], "next": None}
+            return await self._request("read", f"{path}{after}")
+
+        return Children(total, completed, dead, cancelled, removed, read), entry
 
     def _raise_for_child(self, name: str, error: BaseException) -> NoReturn:
         self.branches.child_errors[name] = error

@@ -18,7 +18,7 @@ from ...base.background import result_of
 from ...jobs.job import Job
 from ...jobs.steps.journal import lacks_key
 from ...jobs.steps.states import Link
-from ...protocol.message import START_RECORD, STEPS_LISTING
+from ...protocol.message import REPLAY_LISTING, START_RECORD
 from ..common.logs import worker_logger
 from ..report.outcome import RELEASED, UNDECRYPTABLE, Outcome, failed
 
@@ -44,7 +44,7 @@ async def run_at_most_once(
     record: Any = {"value": None, "attempts": 0}
     # A first delivery without steps can have no record, so it needs no read.
     if job.job_id and (job.has_steps or job.attempt > 1):
-        listing = await result_of(link(job, "read", STEPS_LISTING), is_async)
+        listing = await result_of(link(job, "read", REPLAY_LISTING), is_async)
         # "pending" lists the job's unfinished records. Without that field, the read has failed.
         if "pending" not in listing:
             return _not_started(job, listing)
