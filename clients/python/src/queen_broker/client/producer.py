@@ -1,13 +1,11 @@
 """Pushes messages for plain and async callers: over HTTP, in a transaction, or to a test."""
 import atexit
-import logging
 import math
 import os
 import threading
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
-from concurrent.futures import Future, wait
-from functools import partial
+from concurrent.futures import Future
 from time import monotonic, time
 from typing import Any, Protocol, TypeVar
 
@@ -23,15 +21,13 @@ from ..protocol import sql
 from ..protocol.brokers import Brokers
 from ..protocol.message import Message, NewJob, Receipt, encode
 from ..protocol.transport import Transport
+from .held import HeldJob, HeldJobs
 from .outbox import take
 from .sender import Sender
-
-log = logging.getLogger(__name__)
 
 T = TypeVar("T")
 _Staged = tuple[NewJob, Message, Future[Receipt]]
 
-_AFTER_COMMIT_WAIT = 2  # seconds; a guess
 _SUPPRESSED = "an around_enqueue hook has suppressed the error of a job that was not enqueued"
 
 
@@ -69,7 +65,7 @@ class Producer:
         # sender, and greenlets need a sender and a lock that were made for them.
         self._senders: dict[tuple[int, object], Sender] = {}
         self._locks: dict[tuple[int, object], threading.Lock] = {}
-        self._overdue: Future[Any] = resolved(None)
+        self._held = HeldJobs(self._send)
 
     @property
     def recorder(self) -> Recorder | None:
@@ -206,7 +202,7 @@ class Producer:
             staged.append((job, message, Future()))
             return staged[-1][2]
         if job.after_commit:
-            job.after_commit(partial(self._send_after_commit, message))
+            job.after_commit(HeldJob(self._held, message))
             return resolved(message.staged(time()))
         return self._send(message)
 
@@ -222,23 +218,6 @@ class Producer:
             staged_at = await sql.stage(first.connection, items, tenant, is_async)
             for _, message, receipt in batch:
                 receipt.set_result(message.staged(staged_at))
-
-    def _send_after_commit(self, message: Message) -> Future[Receipt]:
-        """Leaves an error in the result, because raising it would skip the transaction's other
-        callbacks. A long wait would delay them."""
-        def report(error: BaseException | None) -> None:
-            if error:
-                log.error("job %s of queue %s was not enqueued after its transaction: %s",
-                          message.job_id or message.id, message.queue, error)
-
-        try:
-            receipt = self._send(message)
-        except BufferFullError as error:
-            receipt = rejected(error)
-        receipt.add_done_callback(lambda _: report(receipt.exception()))
-        if self._overdue.done() and wait([receipt], _AFTER_COMMIT_WAIT).not_done:
-            self._overdue = receipt
-        return receipt
 
     def _send(self, message: Message) -> Future[Receipt]:
         return self._sender().send(message, self.timeout)

@@ -2,21 +2,24 @@
 from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import Any
 
 from ..base.private_names import takes, warn_of_change
+from ..client.held import HeldJob
 
 
 def on_commit(connection: Any, send: Callable[[], object]) -> Callable[[], bool]:
     """Serves as `NewJob.after_commit`."""
     connection.on_commit(callback := _Send(send))
     run_callbacks = getattr(connection, "run_and_clear_commit_hooks", None)
-    if callback not in _callbacks_of(connection, -1) or not takes(run_callbacks, 0):
+    is_wrapped = isinstance(run_callbacks, _CallbackRunner)
+    if callback not in _callbacks_of(connection, -1) or not (is_wrapped or takes(run_callbacks, 0)):
         warn_of_change("Django's run_on_commit or run_and_clear_commit_hooks",
                        "the error of an enqueue after a commit is only logged, and the test mode "
                        "keeps the jobs of a rollback")
         return lambda: True
-    if not isinstance(run_callbacks, _CallbackRunner):
+    if not is_wrapped:
         connection.run_and_clear_commit_hooks = _CallbackRunner(connection)
     return lambda: callback in _callbacks_of(connection)
 
@@ -51,6 +54,10 @@ class _CallbackRunner:
 
     def __call__(self) -> None:
         callbacks = _callbacks_of(self._connection)
+        sends = [each.send if isinstance(each, _Send) else None for each in callbacks]
+        for previous, following in pairwise(sends):
+            if isinstance(previous, HeldJob) and isinstance(following, HeldJob):
+                following.follow(previous)
         self._run_callbacks()
         for callback in callbacks:
             if isinstance(callback, _Send):
