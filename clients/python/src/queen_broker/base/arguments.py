@@ -11,7 +11,7 @@ from collections.abc import Callable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum, EnumMeta
-from functools import cached_property, partial
+from functools import cached_property, lru_cache, partial
 from pathlib import PurePath
 from typing import Any
 from uuid import UUID
@@ -40,14 +40,13 @@ PARSERS: dict[type, Callable[[Any], object]] = {
     time: parse_time_of_day,
     timedelta: lambda value: timedelta(seconds=value),
 }
-_encode = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
 
 
 def to_json(value: object) -> str:
     try:
         try:
             return _encode(value)
-        except TypeError:
+        except TypeError:  # the encoder does not convert keys
             pass
         return _encode(to_plain(value))
     except RecursionError:
@@ -69,12 +68,30 @@ def to_stored(value: object, limit: int = MAX_STORED) -> str:
 
 
 def to_plain(value: Any) -> Any:
-    if isinstance(value, Enum):
-        return to_plain(value.value)
-    if isinstance(value, dict):
+    if isinstance(value, dict) and not isinstance(value, Enum):
         return {to_plain(key): to_plain(each) for key, each in value.items()}
-    if isinstance(value, (list, tuple, set, frozenset)):
+    if isinstance(value, (list, tuple)) and not isinstance(value, Enum):
         return [to_plain(each) for each in value]
+    converted = _convert(value)
+    return value if converted is value else to_plain(converted)
+
+
+@lru_cache(1024)
+def sent_fields(kind: type) -> tuple[str, ...] | None:
+    """Of a dataclass that travels as its fields. Any other type has None."""
+    if not dataclasses.is_dataclass(kind) or issubclass(kind, Enum) or hasattr(kind, "_to_stored"):
+        return None
+    return tuple(each.name for each in dataclasses.fields(kind) if each.init)
+
+
+def _convert(value: Any) -> Any:
+    """Converts the value itself to a JSON type if it can, and leaves its parts as they are."""
+    if (names := sent_fields(value.__class__)) is not None:
+        return {name: getattr(value, name) for name in names}
+    if isinstance(value, Enum):
+        return value.value
+    if isinstance(value, (set, frozenset)):
+        return list(value)
     if isinstance(value, (UUID, Decimal, PurePath)):
         return str(value)
     if isinstance(value, bytes):
@@ -85,9 +102,6 @@ def to_plain(value: Any) -> Any:
         return value._to_stored()
     if isinstance(value, timedelta):
         return value.total_seconds()
-    if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return {each.name: to_plain(getattr(value, each.name))
-                for each in dataclasses.fields(value) if each.init}
     if is_model(type(value)):
         dump = getattr(value, "model_dump_json", None)
         text = dump(by_alias=True, round_trip=True) if dump else value.json(by_alias=True)
@@ -97,6 +111,16 @@ def to_plain(value: Any) -> Any:
                             "give that field a serializer")
         return plain
     return value
+
+
+def _convert_or_fail(value: object) -> object:
+    if (converted := _convert(value)) is value:
+        raise TypeError(f"Object of type {type(value).__name__} is not JSON serializable")
+    return converted
+
+
+_encode = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"),
+                           default=_convert_or_fail).encode
 
 
 def _with_input_names(value: Any, plain: Any) -> Any:

@@ -2,21 +2,27 @@
 
 It follows the annotations, and avoids the application's constructors and validators, which may have
 side effects. A value that JSON cannot hold at all passes, and the encoder rejects it.
+
+Following an annotation for each part of a payload would cost several times its encoding. Each check
+therefore takes all the values that share an annotation and a depth.
 """
 import dataclasses
 import json
 import types
 import typing
+from collections import defaultdict
 from collections.abc import Mapping
 from contextlib import suppress
-from datetime import datetime
+from datetime import datetime, tzinfo
 from functools import cached_property
+from itertools import chain, compress
+from operator import attrgetter
 from typing import Any
 
 from ..errors import ValidationError
 from .arguments import (
     COLLECTIONS, MAPPINGS, MAX_DEPTH, Decoder, Signature, decoder, field_hints, is_model, is_parsed,
-    to_json, to_plain, too_deep)
+    sent_fields, to_json, to_plain, too_deep)
 from .signatures import signature_of
 
 SCALARS = frozenset((str, int, float, bool, type(None)))
@@ -53,11 +59,21 @@ class RoundTrip:
 
 def _require(shape: "Shape", value: object, subject: str, advice: str) -> None:
     try:
-        shape.check(value, MAX_DEPTH)
+        shape.check([value], MAX_DEPTH)
     except _Change as change:
         raise TypeError(f"in {subject}, {'; '.join((*change.args, advice)[:2])}") from None
     except RecursionError:
         raise too_deep(subject) from None
+
+
+def _by_type(values: list[Any]) -> list[tuple[Any, list[Any]]]:
+    """Lists each object once, because the parts of a circular value would multiply."""
+    if len(values) == 1:
+        return [(type(values[0]), values)]
+    distinct = list(dict(zip(map(id, values), values)).values())
+    kinds = list(map(type, distinct))
+    return [(kind, list(compress(distinct, map({kind}.__contains__, kinds))))
+            for kind in dict.fromkeys(kinds)]
 
 
 def _check_plain(value: Any, levels: int) -> None:
@@ -85,11 +101,11 @@ def _check_key(key: object) -> None:
         raise _Change(f"a key of type {type(key).__name__} would arrive as str")
 
 
-def _check_zone(time: datetime) -> None:
+def _check_zone(zone: tzinfo | None) -> None:
     """Only the offset travels, so the handler's calendar arithmetic would miss a change of it."""
     is_changing = False
     with suppress(Exception):  # an application's own zone may need a date
-        is_changing = time.tzinfo is not None and time.tzinfo.utcoffset(None) is None
+        is_changing = zone is not None and zone.utcoffset(None) is None
     if is_changing:
         raise _Change("a datetime would arrive without its time zone",
                       "convert it to UTC, and pass the zone's name if the task needs it")
@@ -102,38 +118,27 @@ class Shape:
         self._hint = hint
         self._kind = typing.get_origin(hint) or hint
 
-    def check(self, value: Any, levels: int) -> None:
-        """Raises _Change, or RecursionError if the value has more than `levels`."""
+    def check(self, values: list[Any], levels: int) -> None:
+        """Raises _Change, or RecursionError if a value has more than `levels`."""
         if not self.decode or levels <= 0:
-            if type(value) not in SCALARS:
-                _check_plain(value, levels)
-        elif self._alternatives:
-            self._check_union(value, levels)
-        elif self._fields:
-            self._check_record(value, levels)
-        elif self._kind in COLLECTIONS:
-            is_fixed = self._kind is tuple and self._parts and ... not in self._hint.__args__
-            if not isinstance(value, (list, tuple, set, frozenset)) or (
-                    is_fixed and len(value) != len(self._parts)):
-                raise self._invalid(value)
-            parts = self._parts or [_ANY]
-            for part, each in zip(parts if len(parts) > 1 else parts * len(value), value):
-                part.check(each, levels - 1)
-        elif self._kind in MAPPINGS:
-            self._check_mapping(value, levels)
-        elif is_parsed(self._kind) or self._kind is typing.Literal:
-            if isinstance(value, datetime):
-                _check_zone(value)
-            if self._kind is bytes and isinstance(value, str):  # it would be read as base64
-                raise self._arrives_as_this(value)
-            if type(value) is not self._kind and not _accepts(self.decode, value):
-                raise self._invalid(value)
-        elif is_model(type(value)) and self._kind in type(value).__mro__:
-            if _model_fields(type(value)) - _model_fields(self._kind):
-                raise self._arrives_as_this(value)
-        elif value is None and not (
-                is_model(self._kind) and _model_fields(self._kind) & {"root", "__root__"}):
-            raise self._invalid(value)
+            return _check_plain(values, levels + 1)
+        for kind, alike in _by_type(values):
+            if self._alternatives:
+                self._check_union(kind, alike, levels)
+            elif self._fields:
+                self._check_records(kind, alike, levels)
+            elif self._kind in COLLECTIONS:
+                self._check_collections(kind, alike, levels)
+            elif self._kind in MAPPINGS:
+                self._check_mappings(kind, alike, levels)
+            elif is_parsed(self._kind) or self._kind is typing.Literal:
+                self._check_parsed(kind, alike, self.decode)
+            elif is_model(kind) and self._kind in kind.__mro__:
+                if _model_fields(kind) - _model_fields(self._kind):
+                    raise self._arrives_as_this(alike[0])
+            elif alike[0] is None and not (
+                    is_model(self._kind) and _model_fields(self._kind) & {"root", "__root__"}):
+                raise self._invalid(None)
 
     def match(self, value: object) -> tuple["Shape", bool]:
         """Returns the member of a union that describes a JSON value, and whether the annotation
@@ -170,7 +175,44 @@ class Shape:
             return list if issubclass(self._kind, tuple) else dict
         return dict if self._kind in MAPPINGS else list if self._kind in COLLECTIONS else None
 
-    def _check_record(self, value: Any, levels: int) -> None:
+    # The values of each of the following checks have the type `kind`.
+
+    def _check_parsed(self, kind: type, values: list[Any], decode: Decoder) -> None:
+        if issubclass(kind, datetime):
+            for zone in {id(each.tzinfo): each.tzinfo for each in values}.values():
+                _check_zone(zone)
+        if self._kind is bytes and issubclass(kind, str):  # it would be read as base64
+            raise self._arrives_as_this(values[0])
+        if kind is not self._kind and not all(_accepts(decode, each) for each in values):
+            raise self._invalid(values[0])
+
+    def _check_collections(self, kind: type, values: list[Any], levels: int) -> None:
+        is_fixed = self._kind is tuple and self._parts and ... not in self._hint.__args__
+        if not issubclass(kind, (list, tuple, set, frozenset)) or (
+                is_fixed and set(map(len, values)) != {len(self._parts)}):
+            raise self._invalid(values[0])
+        columns: Any = zip(*values) if is_fixed else [chain.from_iterable(values)]
+        for part, column in zip(self._parts or [_ANY], columns):
+            part.check(list(column), levels - 1)
+
+    def _check_records(self, kind: type, values: list[Any], levels: int) -> None:
+        columns: dict[str, list[Any]] = defaultdict(list)
+        if sent_fields(kind) is not None:
+            for name in self._require_fields(values[0]):
+                columns[name] = list(map(attrgetter(name), values))
+        else:
+            is_typed_dict = kind is dict and issubclass(self._kind, dict)
+            for fields in values if is_typed_dict else map(self._require_fields, values):
+                for name, each in fields.items():
+                    columns[name].append(each)
+        for name, column in columns.items():
+            self._fields.get(name, _ANY).check(column, levels - 1)
+        if dataclasses.is_dataclass(kind) and (lost := _lost_field(values)):
+            raise _Change(f"the field {lost} of {kind.__name__} would arrive changed",
+                          "remove its init=False, or add compare=False if that does not matter")
+
+    def _require_fields(self, value: Any) -> dict[str, object]:
+        """Returns the fields of a value that this record accepts."""
         fields = _fields_of(value)
         if issubclass(self._kind, tuple):
             fits = isinstance(value, (list, tuple)) and len(value) <= len(self._fields)
@@ -182,42 +224,37 @@ class Shape:
                 signature_of(self._kind).bind(**fields)
             except TypeError as error:
                 raise _Change(f"{self._invalid(value)} ({error})") from None
-        for name, each in fields.items():
-            self._fields.get(name, _ANY).check(each, levels - 1)
-        if dataclasses.is_dataclass(value) and (lost := _lost_field(value)):
-            raise _Change(f"the field {lost} of {type(value).__name__} would arrive changed",
-                          "remove its init=False, or add compare=False if that does not matter")
+        return fields
 
-    def _check_mapping(self, value: Any, levels: int) -> None:
-        if not isinstance(value, dict):
-            raise self._invalid(value)
-        for key, each in value.items():
-            if not self._decode_keys:
+    def _check_mappings(self, kind: type, values: list[Any], levels: int) -> None:
+        if not issubclass(kind, dict):
+            raise self._invalid(values[0])
+        keys = list(chain.from_iterable(values))
+        if not self._decode_keys:
+            for key in dict(zip(map(type, keys), keys)).values():
                 _check_key(key)
-            elif self._parts[0]._kind is bytes:
-                self._parts[0].check(key, levels)
-            self._parts[1].check(each, levels - 1)
-        if self._decode_keys and not _accepts(self._decode_keys, dict.fromkeys(value)):
+        elif self._parts[0]._kind is bytes:
+            self._parts[0].check(keys, levels)
+        self._parts[1].check(list(chain.from_iterable(map(kind.values, values))), levels - 1)
+        if self._decode_keys and not all(
+                _accepts(self._decode_keys, dict.fromkeys(each)) for each in values):
             raise _Change("a key is not valid")
 
-    def _check_union(self, value: Any, levels: int) -> None:
+    def _check_union(self, kind: type, values: list[Any], levels: int) -> None:
         """The first member that accepts the JSON converts it, unless it has a member's type."""
         members = [each for each in self._alternatives
-                   if each.decode or isinstance(value, _ACCEPTED.get(each._kind, object))]
-        if dataclasses.is_dataclass(value):
-            names = set(_fields_of(value) or ())
+                   if each.decode or issubclass(kind, _ACCEPTED.get(each._kind, object))]
+        if dataclasses.is_dataclass(kind):
+            names = set(_fields_of(values[0]) or ())
             first = next((each for each in members if each._fields.keys() == names), None)
-            if first and first._fields and not isinstance(value, first._kind):
-                raise first._arrives_as_this(value)
-        plain = [each for each in self._alternatives
-                 if each._kind in (str, int, float) and isinstance(to_plain(value), each._kind)]
-        changes = []
-        for each in plain or members:
-            try:
-                return each.check(value, levels)
-            except _Change as change:
-                changes.append(change)
-        raise changes[0]
+            if first and first._fields and not issubclass(kind, first._kind):
+                raise first._arrives_as_this(values[0])
+        plain = [each for each in self._alternatives if each._kind in (str, int, float)]
+        if len(members) == 1 and not plain:  # as in an Optional
+            return members[0].check(values, levels)
+        for value in values:
+            fitting = [each for each in plain if isinstance(to_plain(value), each._kind)]
+            _check_any_of(fitting or members, value, levels)
 
     def _arrives_as_this(self, value: object) -> _Change:
         return _Change(
@@ -257,6 +294,16 @@ class Shape:
 _ANY = Shape(Any)
 
 
+def _check_any_of(shapes: list[Shape], value: object, levels: int) -> None:
+    changes = []
+    for each in shapes:
+        try:
+            return each.check([value], levels)
+        except _Change as change:
+            changes.append(change)
+    raise changes[0]
+
+
 def _model_fields(model: Any) -> set[str]:
     return set(model.model_fields if hasattr(model, "model_fields") else model.__fields__)
 
@@ -278,11 +325,13 @@ def _fields_of(value: Any) -> dict[str, object] | None:
     return fields if isinstance(fields, dict) else None
 
 
-def _lost_field(value: Any) -> str | None:
+def _lost_field(values: list[Any]) -> str | None:
     """A field with init=False is not sent, and only the constructor can tell what it becomes."""
-    if names := [each.name for each in dataclasses.fields(value) if each.compare and not each.init]:
+    names = [each.name for each in dataclasses.fields(values[0]) if each.compare and not each.init]
+    for value in values if names else ():
         with suppress(Exception):  # the constructor fails, or a value cannot be compared
             copy = dataclasses.replace(value)
-            return next((name for name in names
-                         if getattr(copy, name, None) != getattr(value, name, None)), None)
+            for name in names:
+                if getattr(copy, name, None) != getattr(value, name, None):
+                    return name
     return None
