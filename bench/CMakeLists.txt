@@ -50,7 +50,7 @@ file(READ sweep/cases.yaml sweep_cases)
 configure_file(sweep/built_in.cpp.in sweep_built_in.cpp @ONLY)
 
 add_library(queen_sweep STATIC
-  sweep/growth.cpp
+  sweep/counters.cpp sweep/growth.cpp
   sweep/plan.cpp
   sweep/script.cpp
   "${CMAKE_CURRENT_BINARY_DIR}/sweep_built_in.cpp")

@@ -875,6 +875,7 @@ CREATE TABLE broker_minutes (
 CREATE TABLE broker_routes (
     process uuid NOT NULL,
     server_id text NOT NULL,
+    address text NOT NULL,
     routes jsonb,                               -- An array of broker_route, in their order; null once it has stopped
     seen_at timestamp with time zone NOT NULL,
     PRIMARY KEY (process)
@@ -1490,9 +1491,9 @@ CREATE TABLE log_dlq (
     PRIMARY KEY (id)
 );
 CREATE INDEX log_dlq_message ON queen.log_dlq USING btree (hashtextextended(transaction_id, (uuid_hash(partition_id))::bigint));
+CREATE INDEX log_dlq_of_queue ON queen.log_dlq USING btree (queue_id, failed_at DESC, id DESC) WHERE (queue_id IS NOT NULL);
 CREATE INDEX log_dlq_partition ON queen.log_dlq USING btree (partition_id, failed_at DESC);
 CREATE INDEX log_dlq_position ON queen.log_dlq USING btree (partition_id, "offset");
-CREATE INDEX log_dlq_queue ON queen.log_dlq USING btree (queue_id, failed_at DESC, id DESC);
 
 CREATE TABLE log_dropped (
     queue_id uuid NOT NULL,

@@ -17,6 +17,8 @@
 #   before, after     steps around each run, which are not measured
 #   expect            text that "STATUS BODY" must contain; a leading status permits an error
 #   linear            the dimensions in which the request's own work grows
+#   linear_if_empty   further ones while the tables' statistics are those of empty ones, because only they tell the
+#                     planner which of two indexes is the better one
 #   max_items         the most ${items} it accepts; such a case may be linear in `items`
 #   once              it destroys the data, so it belongs at the end; a further run rebuilds the data
 
@@ -125,6 +127,23 @@ dimensions:
       - ${n} x POST /api/v1/push {"items":[<1000:{"queue":"work","transactionId":"w${k}-${i}","jobId":"w${k}-${i}","payload":1}>]}
       - ${n} x work = GET /api/v1/pop/queue/work?batch=1000&wait=true
       - ${n} x POST /api/v1/ack/batch {"acknowledgments":[<1000:{"partitionId":"${work.partitionId}","transactionId":"w${k}-${i}","status":"failed","delayMs":86400${i},"taskName":"mail","errorType":"Timeout"}>]}
+  # Hundreds of tracked jobs in another queue, each with a key of its own, after jobs of `work` were cancelled.
+  keys:
+    quick: 1
+    full: 10
+    setup:
+      - POST /api/v1/configure {"queue":"keyed","options":{"ordering":"none","keyed":true}}
+      - ${n} x POST /api/v1/push {"items":[<190:{"queue":"keyed","partition":"k${k}-${i}","track":true,"payload":1}>]}
+      - POST /api/v1/push {"items":[<1000:{"queue":"work","track":true,"payload":1}>]}
+      - POST /api/v1/jobs/work {"action":"cancel","limit":1000}
+  # Thousands of dead tracked jobs in the queue `work`.
+  dead:
+    quick: 1
+    full: 2
+    setup:
+      - ${n} x POST /api/v1/push {"items":[<1000:{"queue":"work","transactionId":"w${k}-${i}","jobId":"w${k}-${i}","payload":1}>]}
+      - ${n} x work = GET /api/v1/pop/queue/work?batch=1000&wait=true
+      - ${n} x POST /api/v1/ack/batch {"acknowledgments":[<1000:{"partitionId":"${work.partitionId}","transactionId":"w${k}-${i}","status":"dlq"}>]}
   # Items in the request, or rows in the page.
   items:
     quick: 25
@@ -178,8 +197,22 @@ cases:
     before: [*jobs, 'POST /api/v1/push {"items":[{"queue":"small","jobId":"j","delayMs":86400000,"payload":1}]}']
     after: [*drop]
   - {request: GET /api/v1/jobs/small, before: [*jobs, *job], after: [*drop]}
-  - {request: 'POST /api/v1/jobs/small {"action":"cancel"}', before: [*jobs, *job], after: [*drop]}
+  - request: &cancel POST /api/v1/jobs/small {"action":"cancel","limit":1000}
+    before: [*jobs, &tracked 'POST /api/v1/push {"items":[<${items}:{"queue":"small","track":true,"payload":1}>]}']
+    after: [*drop]
+    max_items: 1000
+  - variant: delete
+    request: POST /api/v1/jobs/small {"action":"delete","limit":1000}
+    before: [*jobs, *tracked, *cancel]
+    after: [*drop]
+    max_items: 1000
+  - variant: retry
+    request: POST /api/v1/jobs/small {"action":"retry","limit":1000}
+    before: [*jobs, 'POST /api/v1/push {"items":[<${items}:{"queue":"small","track":true,"delayMs":86400000,"payload":1}>]}']
+    after: [*drop]
+    max_items: 1000
   - {request: GET /api/v1/jobs/small/j/steps, before: [*jobs, *job], after: [*drop]}
+  - {variant: replay, request: 'GET /api/v1/jobs/small/j/steps?replay=true', before: [*jobs, *job], after: [*drop]}
   - {request: 'GET /api/v1/jobs/small/j/children?name=n', before: [*jobs, *job], after: [*drop]}
   - {request: 'POST /api/v1/jobs/small/j/messages/n {"value":1}', before: [*jobs, *job], after: [*drop]}
   - {request: 'POST /api/v1/jobs/small/j/start/n {"value":1,"start":{"payload":1}}', before: [*jobs], after: [*drop]}
@@ -202,12 +235,13 @@ cases:
   - {request: GET /api/v1/jobs/small/j/log, before: [*jobs, *job], after: [*drop]}
   - {request: 'POST /api/v1/lease/check {"leaseIds":["${held.leaseId}"]}', before: [*jobs, *job, *hold], after: [*drop]}
   - {request: 'GET /api/v1/tasks?queue=work'}
-  - {variant: back-off, request: GET /api/v1/resources/queues/work}
-  - {variant: back-off, request: GET /api/v1/resources/queues/work/depth}
-  - {variant: back-off, request: GET /api/v1/resources/queues/work/conditions}
+  - {variant: back-off, request: GET /api/v1/resources/queues/work, linear: [dead]}
+  - {variant: back-off, request: GET /api/v1/resources/queues/work/depth, linear: [dead]}
+  - {variant: back-off, request: GET /api/v1/resources/queues/work/conditions, linear: [dead]}
   - {variant: back-off, request: 'GET /api/v1/resources/queues/work/retrying?limit=10'}
+  - {variant: back-off, request: GET /api/v1/pop/queue/work, expect: '204'}
   - {variant: back-off, request: 'GET /api/v1/jobs/work?limit=10&state=retrying'}
-  - {variant: with untracked jobs, request: 'GET /api/v1/jobs/work?limit=10&all=true'}
+  - {variant: with untracked jobs, request: 'GET /api/v1/jobs/work?limit=10&all=true', linear: [retries, dead]}
   - {variant: back-off, request: 'POST /api/v1/resources/queues/work/retrying/run {"limit":100,"errorType":"Other"}'}
   - {request: GET /api/v1/resources/queues/main/failures, linear: [partitions, groups, records]}
   - {request: GET /api/v1/resources/queues/main/retrying, linear: [partitions, groups]}
@@ -236,6 +270,7 @@ cases:
     before: ['POST /api/v1/push {"items":[{"queue":"main","partition":"new${run}","payload":1}]}']
     after: [*release]
     max_items: 10000
+    linear_if_empty: [partitions]
   - variant: nothing pending
     request: GET /api/v1/pop?namespace=shop&consumerGroup=new&subscriptionMode=new
     before: ['GET /api/v1/pop?namespace=shop&consumerGroup=new&subscriptionMode=new']
@@ -309,17 +344,18 @@ cases:
     max_items: 1000
   - request: POST /api/v1/partitions/changed {"entries":[{"queue":"main","limit":1}]}
     expect: '"lastOffset"'
+    linear_if_empty: [partitions]
   - request: POST /api/v1/consumer-groups/positions {"consumerGroup":"g","entries":[<${items}:{"queue":"main","partition":"p"}>]}
     max_items: 10000
   - variant: all
     request: POST /api/v1/consumer-groups/positions {"consumerGroup":"g"}
-    linear: [partitions, queues, waiting, drained]
+    linear: [partitions, queues, waiting, drained, keys]
 
   # Messages and dead letters. A message's status comes from the cursors of all groups.
   - {request: 'GET /api/v1/messages?queue=main&partition=p&limit=${items}', max_items: 1000, linear: [groups]}
   - variant: all queues
     request: GET /api/v1/messages?limit=10
-    linear: [groups, partitions, queues, waiting, drained]
+    linear: [groups, partitions, queues, waiting, drained, keys]
   - variant: by status
     request: GET /api/v1/messages?queue=main&status=pending&limit=10
     linear: [groups, partitions]
@@ -351,7 +387,7 @@ cases:
 
   # Queues. Live counts read each partition, cursor and dead letter of the queues that they cover.
   - request: POST /api/v1/configure {"queue":"main","mode":"merge","options":{"retryLimit":3}}
-  - {request: GET /api/v1/resources/queues, linear: &tenant [queues, partitions, groups, records, waiting, drained]}
+  - {request: GET /api/v1/resources/queues, linear: &tenant [queues, partitions, groups, records, waiting, drained, keys, dead]}
   - {variant: cached, request: 'GET /api/v1/resources/queues?stats=cached', linear: [queues]}
   - {request: GET /api/v1/resources/queues/main, linear: &queue [partitions, groups, records]}
   - {request: GET /api/v1/resources/queues/main/depth, linear: *queue}
@@ -368,12 +404,12 @@ cases:
   - {request: *refresh, before: [*supply], linear: *tenant}
 
   # Groups
-  - {request: GET /api/v1/consumer-groups, linear: [queues, partitions, groups, waiting, drained]}
-  - {variant: one page, request: 'GET /api/v1/consumer-groups?limit=10', linear: [queues, partitions, waiting, drained]}
-  - {request: 'GET /api/v1/consumer-groups/lagging?minLagSeconds=0', linear: [queues, partitions, groups, waiting, drained]}
-  - {request: GET /api/v1/consumer-groups/g, linear: [queues, partitions, waiting, drained]}
+  - {request: GET /api/v1/consumer-groups, linear: [queues, partitions, groups, waiting, drained, keys]}
+  - {variant: one page, request: 'GET /api/v1/consumer-groups?limit=10', linear: [queues, partitions, waiting, drained, keys]}
+  - {request: 'GET /api/v1/consumer-groups/lagging?minLagSeconds=0', linear: [queues, partitions, groups, waiting, drained, keys]}
+  - {request: GET /api/v1/consumer-groups/g, linear: [queues, partitions, waiting, drained, keys]}
   - {variant: in one queue, request: 'GET /api/v1/consumer-groups/g?queue=main', linear: [partitions]}
-  - {request: *leave, before: [*join], linear: [queues, partitions, waiting, drained]}
+  - {request: *leave, before: [*join], linear: [queues, partitions, waiting, drained, keys]}
   - {request: DELETE /api/v1/consumer-groups/new/queues/main, before: [*join], linear: [partitions]}
   - request: POST /api/v1/consumer-groups/new/subscription {"subscriptionTimestamp":"2020-01-01T00:00:00Z"}
     before: [*join]
@@ -403,7 +439,7 @@ cases:
   - request: POST /api/v1/locks [<${items}:{"op":"acquire","name":"${run}-${i}","ttlSeconds":60}>]
     max_items: 60
   - request: *trace
-  - {request: GET /api/v1/traces/names, linear: [records]}
+  - {request: GET /api/v1/traces/names, linear: [records], linear_if_empty: [queues]}
   - request: GET /api/v1/traces/by-name/order
   - request: GET /api/v1/traces/${first.partitionId}/first0
 
@@ -478,7 +514,7 @@ cases:
   - request: POST /api/v1/schedules/small/pause/daily
     before: [*jobs, 'POST /api/v1/timers [{"op":"schedule","queue":"small","timerKey":"daily","everyMs":86400000,"txn":"t","payload":"MQ=="}]']
     after: [DELETE /api/v1/timers/small/daily, *drop]
-  - {request: GET /api/v1/resources/tenant/freeze, linear: &frozen [queues, partitions, groups, waiting, drained]}
+  - {request: GET /api/v1/resources/tenant/freeze, linear: &frozen [queues, partitions, groups, waiting, drained, keys]}
   - {request: &freeze POST /api/v1/resources/tenant/freeze, after: [&thaw DELETE /api/v1/resources/tenant/freeze], linear: *frozen}
   - {request: *thaw, before: [*freeze], linear: *frozen}
 
@@ -486,4 +522,4 @@ cases:
   - request: DELETE /api/v1/resources/queues/main
     linear: [messages, ids, segment, groups, partitions, records]
     once: true
-  - {request: DELETE /api/v1/resources/tenant, linear: [queues, records, waiting, drained, retries], once: true}
+  - {request: DELETE /api/v1/resources/tenant, linear: [queues, records, waiting, drained, retries, keys, dead], once: true}

@@ -9,8 +9,10 @@ namespace queen::bench::sweep {
 namespace {
 
 constexpr ctl::Flag kSweepFlags[] = {
-    {"quick", "", "use small sizes, and count buffers instead of CPU time"},
+    {"quick", "", "use small sizes, and leave out the CPU time"},
     {"dimensions", "A,B", "dimensions to grow (all)"},
+    {"statistics", "fresh|empty",
+     "when the tables were analyzed: with their data, or while empty (both)"},
     {"match", "TEXT", "run only the cases whose name contains TEXT"},
     {"file", "PATH", "cases to run instead of the built-in ones"},
 };
@@ -25,6 +27,15 @@ void keep_dimensions(Plan& plan, const std::vector<std::string>& names) {
     plan.dimensions = std::move(kept);
 }
 
+std::vector<Statistics> statistics_of(const ctl::Arguments& arguments) {
+    if (!arguments.has("statistics")) {
+        return {Statistics::fresh, Statistics::empty};
+    }
+    const std::string wanted = arguments.text("statistics");
+    check_usage(wanted == "fresh" || wanted == "empty", "--statistics must be fresh or empty");
+    return {wanted == "fresh" ? Statistics::fresh : Statistics::empty};
+}
+
 int run_command(const ctl::Arguments& arguments) {
     Plan plan = Plan::parse(arguments.has("file") ? read_file(arguments.text("file"))
                                                   : std::string(built_in_plan()));
@@ -36,7 +47,8 @@ int run_command(const ctl::Arguments& arguments) {
                   [&](const Case& one) { return one.name.find(match) == std::string::npos; });
     check_usage(!plan.cases.empty(), "no case matches");
     const Report results =
-        run(plan, {queend_path(arguments), arguments.has("quick")}, progress(arguments));
+        run(plan, {queend_path(arguments), arguments.has("quick"), statistics_of(arguments)},
+            progress(arguments));
     report(arguments, results);
     return results.passed() ? 0 : 1;
 }

@@ -29,23 +29,34 @@ BEGIN
 END $patch$)sql");
 }
 
-Cost read_counters(test::SqlSession& sql) {
-    const auto totals = sql.query(R"sql(
-SELECT coalesce(sum(shared_blks_hit + shared_blks_read) FILTER (WHERE toplevel), 0), coalesce(sum(plans), 0),
-       (SELECT sum(pg_stat_get_tuples_returned(c.oid)) FROM pg_class c
-        WHERE c.relnamespace = 'queen'::regnamespace AND c.relkind IN ('r', 'i'))
-FROM pg_stat_statements(false))sql");
-    return {.buffers = std::stoll(totals.column(0)),
-            .plans = std::stoll(totals.column(1)),
-            .rows = std::stoll(totals.column(2))};
+void reset_counters(test::SqlSession& sql) {
+    sql.script("SELECT pg_stat_statements_reset(), pg_stat_reset()");
 }
 
-// Such a table keeps a page, so the planner expects no rows however much it has grown.
+Cost read_counters(test::SqlSession& sql) {
+    const auto totals = sql.query(R"sql(
+SELECT s.buffers, s.plans, r.rows, s.most_planned, r.most_read
+FROM (SELECT coalesce(sum(shared_blks_hit + shared_blks_read) FILTER (WHERE toplevel), 0), coalesce(sum(plans), 0),
+             coalesce(left(regexp_replace((array_agg(query ORDER BY plans DESC))[1], '\s+', ' ', 'g'), 120), '')
+      FROM pg_stat_statements) s (buffers, plans, most_planned),
+     (SELECT sum(n), (array_agg(c.relname ORDER BY n DESC))[1] FROM pg_class c, pg_stat_get_tuples_returned(c.oid) n
+      WHERE c.relnamespace = 'queen'::regnamespace AND c.relkind IN ('r', 'i')) r (rows, most_read))sql");
+    return {.buffers = std::stoll(totals.column(0)),
+            .plans = std::stoll(totals.column(1)),
+            .rows = std::stoll(totals.column(2)),
+            .most_planned = totals.column(3),
+            .most_read = totals.column(4)};
+}
+
+// A table whose rows come and go has pages when it is empty, so the planner expects no rows however
+// much it has grown. The tables of queues, groups and partitions are empty only while they are new.
 void analyze_as_empty(test::SqlSession& sql) {
     sql.script(R"sql(
 DELETE FROM pg_statistic s USING pg_class c WHERE s.starelid = c.oid AND c.relnamespace = 'queen'::regnamespace;
-UPDATE pg_class SET reltuples = 0, relpages = 1 + (relkind = 'i')::integer, relallvisible = 0
-WHERE relnamespace = 'queen'::regnamespace AND relkind IN ('r', 'i'))sql");
+UPDATE pg_class c SET reltuples = 0, relallvisible = 0, relpages = (c.relkind = 'i')::integer + (
+    coalesce((SELECT i.indrelid FROM pg_index i WHERE i.indexrelid = c.oid), c.oid)::regclass <> ALL (
+        '{queen.queues,queen.consumer_groups_metadata,queen.log_partitions,queen.log_partition_keys}'::regclass[]))::integer
+WHERE c.relnamespace = 'queen'::regnamespace AND c.relkind IN ('r', 'i'))sql");
 }
 
 } // namespace queen::bench::sweep

@@ -7,7 +7,8 @@ namespace queen::bench::sweep {
 
 /// Makes the counters of a new database exact after every request.
 void prepare_counters(test::SqlSession& sql);
-/// The totals of all sessions but this one, without the CPU time.
+void reset_counters(test::SqlSession& sql);
+/// What the other sessions have done since the reset, without the CPU time.
 Cost read_counters(test::SqlSession& sql);
 
 /// Gives every table the statistics that it has if it was last analyzed while empty.

@@ -15,8 +15,12 @@ constexpr double kLinearLimit = 3 * kFactor;
 /// Differences below these are noise: a small table that is read whole, or a thread's wake-up.
 constexpr double kBufferSlack = 50;
 constexpr double kCpuSlackMs = 1;
+constexpr double kRowSlack = 1'000;
+/// PostgreSQL plans a statement for its first five executions in each session.
+constexpr double kPlanSlack = 50;
 /// A table of one page is read at a cost that says nothing about the cost per row.
 constexpr std::int64_t kFewestBuffers = 5;
+constexpr std::int64_t kFewestRows = 10;
 
 /// What an idle broker and PostgreSQL may use of a core.
 constexpr double kIdlePercent = 2;
@@ -38,7 +42,7 @@ std::vector<std::string> distinct(const Report& report, std::string Growth::*fie
 }
 
 void print_table(std::ostream& out, const Report& report) {
-    constexpr int kWidth = 10;
+    constexpr int kWidth = 11;
     const auto dimensions = distinct(report, &Growth::dimension);
     for (const auto& dimension : dimensions) {
         out << std::setw(kWidth) << dimension << " ";
@@ -67,9 +71,14 @@ bool Growth::too_fast() const {
         return idle_percent() > kIdlePercent;
     }
     const double allowed = linear ? kLinearLimit : kFlatLimit;
-    return static_cast<double>(large.buffers) >
-               allowed * static_cast<double>(std::max(small.buffers, kFewestBuffers)) +
-                   kBufferSlack ||
+    const auto exceeds = [](std::int64_t at_large, std::int64_t at_small, double factor,
+                            double slack) {
+        return static_cast<double>(at_large) > factor * static_cast<double>(at_small) + slack;
+    };
+    // No work needs a plan for each row, so plans must stay flat in every dimension.
+    return exceeds(large.buffers, std::max(small.buffers, kFewestBuffers), allowed, kBufferSlack) ||
+           exceeds(large.rows, std::max(small.rows, kFewestRows), allowed, kRowSlack) ||
+           exceeds(large.plans, small.plans, kFlatLimit, kPlanSlack) ||
            large.cpu_ms > allowed * small.cpu_ms + kCpuSlackMs;
 }
 
@@ -80,7 +89,8 @@ bool Report::passed() const {
 void print(std::ostream& out, const Report& report) {
     const bool cpu = !report.rows.empty() && report.rows.front().small.cpu_ms > 0;
     out << std::fixed << std::setprecision(1) << (cpu ? "CPU time" : "Buffers") << " at " << kFactor
-        << " times the size, as a ratio (* may grow linearly, ! grows too fast)\n\n";
+        << " times the size, as a ratio (* may grow linearly, ! grows too fast, ' has the "
+           "statistics of empty tables)\n\n";
     print_table(out, report);
     out << "\n";
     for (const Growth& row : report.rows) {
@@ -93,11 +103,13 @@ void print(std::ostream& out, const Report& report) {
         }
         out << row.name << " should be " << (row.linear ? "linear" : "flat") << " in "
             << row.dimension << ": " << row.small.buffers << " to " << row.large.buffers
-            << " buffers";
+            << " buffers, " << row.small.rows << " to " << row.large.rows << " rows, "
+            << row.small.plans << " to " << row.large.plans << " plans";
         if (cpu) {
             out << ", " << row.small.cpu_ms << " to " << row.large.cpu_ms << " ms";
         }
-        out << "\n";
+        out << "\n    most read: " << row.large.most_read
+            << "\n    most planned: " << row.large.most_planned << "\n";
     }
     out << std::ranges::count_if(report.rows, &Growth::too_fast) << " of " << report.rows.size()
         << " measurements grow too fast.\n";
@@ -106,6 +118,7 @@ void print(std::ostream& out, const Report& report) {
 void write(json::Writer& out, const Report& report) {
     const auto write_cost = [&](std::string_view key, const Cost& cost) {
         out.key(key).begin_object().key("buffers").integer(cost.buffers);
+        out.key("rows").integer(cost.rows).key("plans").integer(cost.plans);
         if (cost.cpu_ms > 0) {
             out.key("cpu_ms").number(cost.cpu_ms);
         }

@@ -10,6 +10,9 @@ namespace queen::bench::sweep {
 struct Cost {
     std::int64_t buffers = 0; ///< pages that its statements read from shared buffers or disk
     double cpu_ms = 0;        ///< of the broker and PostgreSQL; 0 if not measured
+    std::int64_t plans = 0;   ///< how often a statement was planned, also inside functions
+    std::int64_t rows = 0;    ///< rows and index entries that scans have read
+    std::string most_planned{}, most_read{}; ///< a statement, and a table or an index
 };
 
 /// One case at both sizes of one dimension.

@@ -49,8 +49,8 @@ std::vector<Step> read_steps(const YAML::Node& list) {
 }
 
 Case read_case(const YAML::Node& node, const std::vector<Dimension>& dimensions) {
-    check_keys(node,
-               {"request", "variant", "before", "after", "expect", "linear", "max_items", "once"});
+    check_keys(node, {"request", "variant", "before", "after", "expect", "linear",
+                      "linear_if_empty", "max_items", "once"});
     Case one;
     one.request = Step::parse(node["request"].as<std::string>());
     one.route = route_of(one.request);
@@ -60,11 +60,17 @@ Case read_case(const YAML::Node& node, const std::vector<Dimension>& dimensions)
     one.expected = node["expect"].as<std::string>("");
     one.max_items = node["max_items"].as<std::int64_t>(0);
     one.once = node["once"].as<bool>(false);
-    for (const auto& name : node["linear"]) {
-        check(std::ranges::count(dimensions, name.Scalar(), &Dimension::name) > 0,
-              one.name + ": unknown dimension " + name.Scalar());
-        one.linear.insert(name.Scalar());
-    }
+    const auto read_dimensions = [&](const char* key) {
+        std::set<std::string> names;
+        for (const auto& name : node[key]) {
+            check(std::ranges::count(dimensions, name.Scalar(), &Dimension::name) > 0,
+                  one.name + ": unknown dimension " + name.Scalar());
+            names.insert(name.Scalar());
+        }
+        return names;
+    };
+    one.linear = read_dimensions("linear");
+    one.linear_if_empty = read_dimensions("linear_if_empty");
     check(one.max_items > 0 || node["request"].Scalar().find("${items}") == std::string::npos,
           one.name + ": a request with ${items} needs max_items");
     return one;

@@ -24,9 +24,10 @@ struct Case {
     std::vector<Step> before, after;
     Step request;
     std::string expected;
-    std::set<std::string> linear; ///< the dimensions in which its own work grows
-    std::int64_t max_items = 0;   ///< 0 if the request does not use ${items}
-    bool once = false;            ///< it destroys the data, so it cannot be repeated
+    std::set<std::string> linear;          ///< the dimensions in which its own work grows
+    std::set<std::string> linear_if_empty; ///< further ones, with the statistics of empty tables
+    std::int64_t max_items = 0;            ///< 0 if the request does not use ${items}
+    bool once = false;                     ///< it destroys the data, so it cannot be repeated
 };
 
 struct Plan {

@@ -2,6 +2,7 @@
 
 #include "harness/sql_session.hpp"
 #include "load/deployment.hpp"
+#include "sweep/counters.hpp"
 
 #include <algorithm>
 #include <ctime>
@@ -31,16 +32,26 @@ double cpu_ms(const std::vector<pid_t>& processes) {
 }
 
 Cost lower(const Cost& a, const Cost& b) {
-    return {std::min(a.buffers, b.buffers), std::min(a.cpu_ms, b.cpu_ms)};
+    return {std::min(a.buffers, b.buffers),
+            std::min(a.cpu_ms, b.cpu_ms),
+            std::min(a.plans, b.plans),
+            std::min(a.rows, b.rows),
+            b.most_planned,
+            b.most_read};
 }
+
+struct Form {
+    bool quick;
+    Statistics statistics;
+};
 
 /// One size of one dimension, stored as a tenant of its own.
 class Dataset {
 public:
-    Dataset(const Deployment& deployment, const Plan& plan, const Dimension& dimension, bool quick,
-            std::int64_t factor)
-        : quick_(quick), factor_(factor),
-          size_((quick ? dimension.quick : dimension.full) * factor),
+    Dataset(const Deployment& deployment, const Plan& plan, const Dimension& dimension,
+            const Form& form, std::int64_t factor)
+        : quick_(form.quick), factor_(factor),
+          size_((quick_ ? dimension.quick : dimension.full) * factor),
           grows_items_(dimension.name == kItems), deployment_(deployment),
           sql_(deployment.conninfo()),
           script_(deployment.broker().port(),
@@ -49,9 +60,11 @@ public:
         script_.run(plan.setup);
         script_.run(dimension.setup);
         script_.run(plan.finish);
-        sql_.script("CREATE EXTENSION IF NOT EXISTS pg_stat_statements");
+        prepare_counters(sql_);
         sql_.script("VACUUM ANALYZE");
-        sql_.script("SET pg_stat_statements.track = none");
+        if (form.statistics == Statistics::empty) {
+            analyze_as_empty(sql_);
+        }
     }
 
     /// Fills in the row's cost at this size with the lowest of several runs, which leaves out cold
@@ -69,21 +82,17 @@ public:
     }
 
 private:
-    std::int64_t buffers() {
-        return sql_.integer("SELECT coalesce(sum(shared_blks_hit + shared_blks_read), 0) "
-                            "FROM pg_stat_statements(false)");
-    }
-
     Cost measure_once(const Case& one) {
         script_.variables.set("run", ++runs_);
         script_.run(one.before);
         const Step request = script_.prepare(one.request);
         const auto processes = quick_ ? std::vector<pid_t>() : deployment_.processes();
-        const std::int64_t buffers_before = buffers();
+        reset_counters(sql_);
         const double cpu_before = cpu_ms(processes);
         script_.send(request, one.expected);
         const double cpu = cpu_ms(processes) - cpu_before;
-        const Cost cost{buffers() - buffers_before, cpu};
+        Cost cost = read_counters(sql_);
+        cost.cpu_ms = cpu;
         script_.run(one.after);
         return cost;
     }
@@ -103,13 +112,15 @@ struct Measurement {
 };
 
 std::vector<Growth> measure_dimension(Deployment& deployment, const Plan& plan,
-                                      const Dimension& dimension, bool quick) {
+                                      const Dimension& dimension, const Form& form) {
+    const bool is_empty = form.statistics == Statistics::empty;
+    const std::string column = dimension.name + (is_empty ? "'" : "");
     std::vector<Measurement> all;
     for (const Case& one : plan.cases) {
         if (dimension.name != kItems || one.max_items > 0) {
-            const bool linear = dimension.name == kItems || one.linear.contains(dimension.name);
-            all.push_back(
-                {&one, {one.name, dimension.name, linear, {}, {}, one.request.idle_seconds()}});
+            const bool linear = dimension.name == kItems || one.linear.contains(dimension.name) ||
+                                (is_empty && one.linear_if_empty.contains(dimension.name));
+            all.push_back({&one, {one.name, column, linear, {}, {}, one.request.idle_seconds()}});
         }
     }
     for (int rebuilds = 0; rebuilds <= kMostRebuilds; ++rebuilds) {
@@ -128,7 +139,7 @@ std::vector<Growth> measure_dimension(Deployment& deployment, const Plan& plan,
         }
         deployment.reset();
         for (const std::int64_t factor : {std::int64_t{1}, kFactor}) {
-            Dataset dataset(deployment, plan, dimension, quick, factor);
+            Dataset dataset(deployment, plan, dimension, form, factor);
             for (Measurement* each : due) {
                 try {
                     dataset.measure(*each->one, each->row, rebuilds > 0);
@@ -151,13 +162,18 @@ Report run(const Plan& plan, const RunOptions& options, std::ostream& progress) 
     Deployment deployment({.queend = options.queend,
                            .config = plan.config,
                            .postgres_settings = {{"shared_preload_libraries", "pg_stat_statements"},
+                                                 {"pg_stat_statements.track", "all"},
+                                                 {"pg_stat_statements.track_planning", "on"},
+                                                 {"pg_stat_statements.max", "50000"},
                                                  {"autovacuum", "off"},
                                                  {"fsync", "off"}}});
     Report report;
     for (const Dimension& dimension : plan.dimensions) {
         progress << dimension.name << "\n";
-        const auto rows = measure_dimension(deployment, plan, dimension, options.quick);
-        report.rows.insert(report.rows.end(), rows.begin(), rows.end());
+        for (const Statistics statistics : options.statistics) {
+            report.rows.append_range(
+                measure_dimension(deployment, plan, dimension, {options.quick, statistics}));
+        }
     }
     deployment.stop_brokers();
     return report;

@@ -4,9 +4,14 @@
 
 namespace queen::bench::sweep {
 
+/// When the planner's statistics were taken: with the data in place, or while the tables were
+/// empty.
+enum class Statistics : std::uint8_t { fresh, empty };
+
 struct RunOptions {
     std::string queend;
-    bool quick = false; ///< use the small sizes, and count only buffers
+    bool quick = false; ///< use the small sizes, and leave out the CPU time
+    std::vector<Statistics> statistics;
 };
 
 /// Starts PostgreSQL and a broker, and measures every case at both sizes of every dimension.

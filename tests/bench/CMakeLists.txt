@@ -10,5 +10,5 @@ add_dependencies(bench_commands_test queen-bench package-history)
 queen_suite(bench_run_test PROGRAM bench_commands_test LABELS slow SOURCES run_test.cpp)
 queen_suite(bench_ab_test PROGRAM bench_commands_test LABELS slow SOURCES ab_test.cpp replay_test.cpp)
 queen_suite(bench_sweep_test PROGRAM bench_commands_test LABELS http SOURCES sweep_test.cpp
-  SLOW Sweep.NoRouteGrows* TIMEOUT 900)
+  SLOW Sweep.NoRouteGrows* TIMEOUT 1200)
 queen_suite(bench_chaos_test PROGRAM bench_commands_test LABELS crash SOURCES chaos_test.cpp)

@@ -16,7 +16,7 @@ app::Finished sweep_file(const std::string& yaml) {
     const test::TempDirectory directory;
     const std::string path = directory.path() + "/cases.yaml";
     std::ofstream(path) << yaml;
-    return run_bench({"sweep", "--quick", "--quiet", "--file", path});
+    return run_bench({"sweep", "--quick", "--quiet", "--statistics", "fresh", "--file", path});
 }
 
 TEST(Sweep, EveryRouteHasACase) {
@@ -85,6 +85,15 @@ TEST(Sweep, ALinearRouteMayNotGrowQuadratically) {
     EXPECT_FALSE(too_fast({1'200, 12}));
     EXPECT_TRUE(too_fast({10'000, 12}));
     EXPECT_TRUE(too_fast({1'200, 100}));
+}
+
+TEST(Sweep, RowsMayGrowWithTheWorkAndPlansMayNot) {
+    const auto too_fast = [](Cost large) {
+        return Growth{.linear = true, .small = {100, 1, 20, 100}, .large = large}.too_fast();
+    };
+    EXPECT_FALSE(too_fast({100, 1, 40, 1'000}));
+    EXPECT_TRUE(too_fast({100, 1, 200, 1'000}));
+    EXPECT_TRUE(too_fast({100, 1, 40, 10'000}));
 }
 
 TEST(Sweep, AnIdleCaseIsJudgedByItsShareOfACore) {

@@ -27,7 +27,7 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._offset_before(
     p_pid uuid, p_at timestamptz, p_log_start bigint, p_last_offset bigint, p_newest timestamptz)
 RETURNS bigint
-LANGUAGE plpgsql STABLE AS $$
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
     IF p_newest < p_at THEN
         RETURN p_last_offset;

@@ -213,9 +213,10 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
                     queen._letters(ids[:1], 0) x
 $$;
 
--- Deletes the tenant's dead letters among p_ids, and returns their number.
+-- Deletes the tenant's dead letters among p_ids, and returns their number. An empty array implies the predicate of any
+-- index, so a plan for one could read a whole partial index.
 CREATE OR REPLACE FUNCTION queen.delete_dead_letters_v1(p_tenant uuid, p_ids uuid[]) RETURNS bigint
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_ids  uuid[] := queen._own_letters(p_tenant, p_ids);
     v_gone bigint;

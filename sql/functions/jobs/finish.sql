@@ -109,8 +109,9 @@ BEGIN
     PERFORM queen._record_withdrawn(p_cursor.partition_id, ARRAY[p_offset], true);
 END $$;
 
+-- A report calls this for every partition. If few of them have rows here, each would otherwise get a plan of its own.
 CREATE OR REPLACE FUNCTION queen._count_withdrawn(p_pid uuid, p_moved boolean) RETURNS bigint
-LANGUAGE plpgsql STABLE AS $$
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 BEGIN
     RETURN (SELECT count(*) FROM queen.log_withdrawn w WHERE w.partition_id = p_pid AND w.moved = p_moved);
 END $$;
@@ -128,9 +129,11 @@ BEGIN
     SELECT (SELECT l.ctid FROM queen.log_timers l
             WHERE (l.tenant_id, l.queue, l.timer_key) = (t.tenant_id, t.queue, t.timer_key)
             FOR UPDATE SKIP LOCKED) AS tid
-    INTO v_at FROM queen.queues q, queen.log_timers t
-    WHERE q.id = p_qid AND t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C"
-      AND t.timer_key = p_key COLLATE "C";
+    INTO v_at FROM queen.queues q,
+         LATERAL (SELECT t.tenant_id, t.queue, t.timer_key FROM queen.log_timers t
+                  WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" AND t.timer_key = p_key COLLATE "C"
+                  OFFSET 0) t
+    WHERE q.id = p_qid;
     IF FOUND AND v_at.tid IS NULL THEN
         INSERT INTO queen.job_checks VALUES (queen._clock() + interval '20 ms', gen_random_uuid(), false, p_qid, NULL,
                                              p_key);

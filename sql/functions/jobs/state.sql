@@ -35,18 +35,19 @@ BEGIN
 END $$;
 
 CREATE OR REPLACE FUNCTION queen._is_undelivered(j queen.jobs, c queen.log_consumers) RETURNS boolean
-LANGUAGE sql STABLE AS $$
-    SELECT j."offset" > coalesce(c.delivered_to, c.committed, -1)
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN j."offset" > coalesce(c.delivered_to, c.committed, -1)
            AND EXISTS (SELECT FROM queen.log_partitions p WHERE p.id = j.partition_id AND p.log_start <= j."offset")
            AND NOT EXISTS (SELECT FROM queen.log_freed f
-                           WHERE f.partition_id = j.partition_id AND f.offsets @> j."offset")
-$$;
+                           WHERE f.partition_id = j.partition_id AND f.offsets @> j."offset");
+END $$;
 
 CREATE OR REPLACE FUNCTION queen._job_timer(q queen.queues, j queen.jobs) RETURNS SETOF queen.log_timers
 LANGUAGE sql STABLE AS $$
     SELECT * FROM queen.log_timers t
     WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" AND t.timer_key = j.timer_key
-      AND t.job_id = j.job_id AND t.txn = j.transaction_id AND t.recurrence IS NULL
+      AND t.job_id = j.job_id AND t.txn = j.transaction_id AND t.recurrence IS NULL OFFSET 0
 $$;
 
 CREATE OR REPLACE FUNCTION queen._is_unfinished(p_state text) RETURNS boolean

@@ -85,7 +85,7 @@ CREATE OR REPLACE FUNCTION queen.change_jobs_v2(
     p_tenant uuid, p_queue text, p_action text, p_selection queen.selection_v2, p_after text, p_limit integer,
     p_more jsonb DEFAULT NULL)
 RETURNS TABLE (changed bigint, next text, partitions text[], partition_ids uuid[], dead_letters uuid[])
-LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET lock_timeout = '5s' AS $$
 DECLARE
     v_queue queen.queues := queen._queue(p_tenant, p_queue);
     v_page  record := queen._page_of_jobs(v_queue, p_selection, p_more, p_after, p_limit);

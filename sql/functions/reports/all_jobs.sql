@@ -103,17 +103,25 @@ LANGUAGE sql STABLE AS $$
           ORDER BY t.created_at DESC, k.key DESC LIMIT p_most) t
 $$;
 
--- Their place in the list is the time of their failure, because an index has that order.
+-- Their place in the list is the time of their failure, because an index has that order. The dead letters of tracked
+-- jobs are passed over with one lookup each, up to a hundred times p_most.
 CREATE OR REPLACE FUNCTION queen._untracked_dead_letters(p_qid uuid, p_at timestamptz, p_key text, p_most integer)
 RETURNS TABLE (at timestamptz, key text, cut boolean, job jsonb)
 LANGUAGE sql STABLE AS $$
     SELECT l.failed_at, queen._untracked_key('dead', l.id::text),
-           row_number() OVER (ORDER BY l.failed_at DESC, l.id DESC) = p_most,
-           CASE WHEN l.consumer_group = queen._queue_mode() AND queen._is_untracked(l.partition_id, l."offset")
-           THEN queen._untracked_dead_letter_json(l::queen.log_dlq) END
-    FROM (SELECT * FROM queen.log_dlq l
-          WHERE l.queue_id = p_qid AND l.failed_at <= p_at
-            AND (l.failed_at < p_at OR queen._untracked_key('dead', l.id::text) < p_key COLLATE "C")
+           l.n = 100 * p_most OR row_number() OVER (ORDER BY l.failed_at DESC, l.id DESC) = p_most,
+           (SELECT queen._untracked_dead_letter_json(r) FROM queen.log_dlq r
+            WHERE r.ctid = l.tid AND r.consumer_group = queen._queue_mode()
+              AND queen._is_untracked(r.partition_id, r."offset"))
+    FROM (SELECT * FROM (
+              SELECT l.ctid AS tid, l.failed_at, l.id, l.partition_id, l."offset", l.job_id,
+                     row_number() OVER (ORDER BY l.failed_at DESC, l.id DESC ROWS UNBOUNDED PRECEDING) AS n
+              FROM queen.log_dlq l
+              WHERE l.queue_id = p_qid AND l.failed_at <= p_at
+                AND (l.failed_at < p_at OR queen._untracked_key('dead', l.id::text) < p_key COLLATE "C")
+              ORDER BY l.failed_at DESC, l.id DESC LIMIT 100 * p_most) l
+          WHERE l.n = 100 * p_most OR queen._shown_job_id(l.job_id) IS NULL
+             OR (SELECT queen._shown_job_id(j.job_id) FROM queen._job_at(l.partition_id, l."offset") j) IS NULL
           ORDER BY l.failed_at DESC, l.id DESC LIMIT p_most) l
 $$;
 

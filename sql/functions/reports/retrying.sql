@@ -27,7 +27,7 @@ END $$;
 
 -- The first p_limit retrying messages of a queue, soonest first; null if there is no such queue.
 CREATE OR REPLACE FUNCTION queen.list_retrying_v1(p_tenant uuid, p_queue text, p_limit integer) RETURNS jsonb
-LANGUAGE sql STABLE SET enable_seqscan = off AS $$
+LANGUAGE sql STABLE SET enable_seqscan = off SET enable_sort = off AS $$
     SELECT (SELECT jsonb_build_object(
                 'truncated', count(*) > p_limit,
                 'messages', coalesce(jsonb_agg(queen._retrying_json(m.partition, m.run, m.pos) ORDER BY m.n)

@@ -94,25 +94,33 @@ $$;
 -- {conditions, truncated, oldestSnapshotSeconds}: the first p_limit conditions of a tenant's queues that need action,
 -- from the cached statistics.
 CREATE OR REPLACE FUNCTION queen.tenant_conditions_v1(p_tenant uuid, p_limit integer) RETURNS jsonb
-LANGUAGE sql STABLE SET enable_seqscan = off AS $$
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    v_qids   uuid[] := queen._queue_ids(p_tenant, NULL);
+    v_now    timestamptz := queen._clock();
+    v_report jsonb;
+BEGIN
     SELECT jsonb_build_object('truncated', count(*) > p_limit,
                               'oldestSnapshotSeconds', queen._oldest_snapshot_seconds(),
                               'conditions',
                               coalesce(jsonb_agg(l.shown ORDER BY l.n) FILTER (WHERE l.n <= p_limit), '[]'))
+    INTO v_report
     FROM (SELECT c.shown || jsonb_build_object('queue', c.queue) AS shown,
                  row_number() OVER (ORDER BY c.level, c.ord,
                                              (c.shown ->> 'messages')::bigint DESC NULLS LAST, c.queue,
                                              c.shown ->> 'group', c.shown ->> 'taskName') AS n
-          FROM queen._all_conditions(p_tenant, queen._queue_ids(p_tenant, NULL), queen._clock()) c
-          WHERE c.level IS NOT NULL) l
-$$;
+          FROM queen._all_conditions(p_tenant, v_qids, v_now) c
+          WHERE c.level IS NOT NULL) l;
+    RETURN v_report;
+END $$;
 
 -- {queue, pending, conditions, suspended, backlogs}, after a refresh of the queue's statistics. A large queue has those
 -- of the last scheduled refresh, so that the cost is bounded. Null for an unknown queue.
 CREATE OR REPLACE FUNCTION queen.queue_conditions_v1(p_tenant uuid, p_queue text) RETURNS jsonb
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_qids uuid[] := queen._queue_ids(p_tenant, p_queue);
+    v_now  timestamptz;
 BEGIN
     IF v_qids = '{}' THEN
         RETURN NULL;
@@ -120,12 +128,13 @@ BEGIN
     PERFORM queen.refresh_stats_step_v1(
         (SELECT q.id FROM queen.queues q WHERE q.id < v_qids[1] ORDER BY q.id DESC LIMIT 1), 1, false)
     WHERE NOT EXISTS (SELECT FROM queen.large_queue_stats l WHERE l.queue_id = v_qids[1]);
+    v_now := queen._clock();
     RETURN (SELECT jsonb_build_object(
         'queue', p_queue, 'suspended', queen._suspended_jobs(v_qids),
-        'backlogs', queen._backlog_forecasts(v_qids[1], queen._clock()),
+        'backlogs', queen._backlog_forecasts(v_qids[1], v_now),
         'pending', coalesce((SELECT s.backlog - s.processing FROM queen.queue_stats s WHERE s.queue_id = v_qids[1]), 0),
         'conditions', coalesce(jsonb_agg(c.shown ORDER BY c.level, c.ord, c.shown ->> 'group', c.task), '[]'))
-        FROM queen._all_conditions(p_tenant, v_qids, queen._clock()) c WHERE c.queue = p_queue);
+        FROM queen._all_conditions(p_tenant, v_qids, v_now) c WHERE c.queue = p_queue);
 END $$;
 
 -- The level that a series without the label `level` has. Released alert rules rely on it.
@@ -138,13 +147,18 @@ $$;
 -- [{queue, reason, task, errorType, tenant, level}] over all tenants, for the metrics, worst first. A tolerated wait is
 -- left out, because released dashboards would show its reason as a problem.
 CREATE OR REPLACE FUNCTION queen._condition_series(p_limit integer, p_now timestamptz) RETURNS jsonb
-LANGUAGE sql STABLE SET enable_seqscan = off AS $$
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    v_qids   uuid[] := ARRAY(SELECT q.id FROM queen.queues q);
+    v_series jsonb;
+BEGIN
     SELECT coalesce(jsonb_agg(jsonb_strip_nulls(jsonb_build_object(
                'queue', l.queue, 'reason', l.reason, 'task', l.task, 'errorType', l.error_type,
                'level', nullif(l.level, queen._unlabelled_level(l.reason)),
                'tenant', nullif(l.tenant_id, '00000000-0000-0000-0000-000000000001')))), '[]')
+    INTO v_series
     FROM (SELECT DISTINCT c.level, c.ord, c.queue, c.tenant_id, c.reason, c.task, c.error_type
-          FROM (SELECT ARRAY(SELECT q.id FROM queen.queues q) AS ids OFFSET 0) a
-          CROSS JOIN queen._all_conditions(NULL, a.ids, p_now) c WHERE c.reason <> 'tolerated'
-          ORDER BY c.level, c.ord, c.queue LIMIT p_limit) l
-$$;
+          FROM queen._all_conditions(NULL, v_qids, p_now) c WHERE c.reason <> 'tolerated'
+          ORDER BY c.level, c.ord, c.queue LIMIT p_limit) l;
+    RETURN v_series;
+END $$;

@@ -29,7 +29,7 @@
 -- partition gone and fails with 40001, and a later fire finds its timers gone. Pops skip the locked
 -- rows.
 CREATE OR REPLACE FUNCTION queen.delete_queue_v1(p_tenant uuid, p_name text) RETURNS boolean
-LANGUAGE plpgsql SET enable_seqscan = off AS $$
+LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_qid  uuid;
     v_pids uuid[];

@@ -24,7 +24,7 @@ $$;
 -- delivered, so it counts whichever side has fewer runs.
 CREATE OR REPLACE FUNCTION queen._delayed_count(
     p_cursor queen.log_consumers, p_leased bigint, p_now timestamptz, OUT delayed bigint)
-LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET enable_sort = off AS $$
 DECLARE
     v_later timestamptz := p_now + interval '1 microsecond';
     v_first timestamptz := CASE WHEN p_cursor.shared THEN p_cursor.lease_expires_at ELSE '-infinity' END;
@@ -55,7 +55,7 @@ $$;
 CREATE OR REPLACE FUNCTION queen._runnable_since(
     p_pid uuid, p_cursor queen.log_consumers, p_done bigint, p_now timestamptz, p_with_limited boolean DEFAULT false)
 RETURNS timestamptz
-LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET enable_sort = off AS $$
 DECLARE
     v_head  queen.log_runs;
     v_since timestamptz;

@@ -71,10 +71,13 @@ BEGIN
         SELECT s.key,
                format('{"key":%s,"value":%s,"updated_at":"%s"}',
                       to_json(s.key), s.value, queen._iso(s.updated_at))
-        FROM queen.stream_state s
-        WHERE s.partition_id = p_pid AND s.query_id = p_query
-          AND (cardinality(p_keys) = 0 OR s.key = ANY (p_keys))
-          AND starts_with(s.key, p_prefix)
+        FROM (SELECT * FROM queen.stream_state s
+              WHERE cardinality(p_keys) = 0 AND s.partition_id = p_pid AND s.query_id = p_query
+              UNION ALL
+              SELECT s.* FROM (SELECT DISTINCT unnest(p_keys)) AS k (key),
+                   LATERAL (SELECT * FROM queen.stream_state s
+                            WHERE s.partition_id = p_pid AND s.query_id = p_query AND s.key = k.key OFFSET 0) s) s
+        WHERE starts_with(s.key, p_prefix)
           AND (p_ripe_at IS NULL OR s.window_end <= p_ripe_at)
         ORDER BY s.key
     LOOP

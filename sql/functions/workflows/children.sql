@@ -200,9 +200,11 @@ BEGIN
     FROM (SELECT c.queue_id, c.n, row_number() OVER (PARTITION BY c.queue_id ORDER BY c.n) AS place
           FROM unnest(v_next) c) c JOIN rooms r USING (queue_id);
     UPDATE queen.log_timers t SET parked = NULL, deliver_at = v_now - (v_end - d.n) * interval '1 microsecond'
-    FROM (SELECT c.n, (SELECT t.ctid FROM queen._child_job(v_next[c.ordinality]) j, queen.queues q, queen.log_timers t
-                       WHERE q.id = j.queue_id AND t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C"
-                         AND t.timer_key = j.timer_key AND t.parked FOR UPDATE OF t) AS tid
+    FROM (SELECT c.n, (SELECT t.ctid FROM queen._child_job(v_next[c.ordinality]) j,
+                            LATERAL (SELECT q.tenant_id, q.name FROM queen.queues q WHERE q.id = j.queue_id OFFSET 0) q,
+                            LATERAL (SELECT t.ctid FROM queen.log_timers t
+                                     WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C"
+                                       AND t.timer_key = j.timer_key AND t.parked FOR UPDATE OFFSET 0) t) AS tid
           FROM unnest(v_next) WITH ORDINALITY c WHERE c.n < v_end OFFSET 0) d
     WHERE t.ctid = d.tid;
     UPDATE queen.job_steps k SET started = v_end WHERE k.run_id = s.run_id AND k.name = s.name AND k.list = s.list
