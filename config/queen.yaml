@@ -15,8 +15,8 @@ listen: 127.0.0.1:6632
 # users use $XDG_DATA_HOME/queen or ~/.local/share/queen.
 data: auto
 
-# Name that identifies this broker to its peers. With auto, it is the host name, or queen- followed
-# by 8 hex digits if there is none.
+# Name that identifies this broker to its peers. With auto, it is $HOSTNAME, or queen- followed by 8
+# hex digits if that is not set.
 # Environment: QUEEN_SERVER_ID
 server_id: auto
 

@@ -19,6 +19,7 @@ import soak
 import steps
 import streams
 import what_if
+import width
 from report import alternate, print_table, verdict
 from systems import ROOT, Celery, Graphile, Queen, System
 
@@ -56,6 +57,9 @@ def parse_arguments() -> argparse.Namespace:
                              "(default: %(const)s)")
     parser.add_argument("--tracked", action="store_true",
                         help="only compare a backlog of tracked jobs with one of untracked jobs")
+    parser.add_argument("--width", nargs="?", const="", metavar="TEXT",
+                        help="only measure each feature at three sizes: those whose name has TEXT, "
+                             "or with queenctl its commands")
     parser.add_argument("--what-if", action="store_true",
                         help="only check the predictions of the queen-bench beside the broker")
     parser.add_argument("--streams", type=int, nargs="?", const=300_000, metavar="N",
@@ -222,6 +226,10 @@ def main() -> None:
         if arguments.what_if:
             what_if.report(arguments.queend.with_name("queen-bench"), broker.url, folder,
                            arguments.rounds)
+            return
+        if arguments.width is not None:
+            width.report(arguments.queend.with_name("queenctl"), broker, database, arguments.only,
+                         arguments.width)
             return
         if arguments.steps:
             steps.report(broker, database, arguments.steps, arguments.absurd_schema,

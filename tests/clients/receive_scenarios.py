@@ -6,8 +6,28 @@ from harness.programs import (
     DAY, attempt, children, choose, every, first, invoke, loop, nap, progress, race, receive,
     sleep, step, wait,
 )
+from support.waiting import eventually
 
 YEAR = 365 * DAY
+
+
+class Wakes(FlowScenario):
+    def test_a_wake_reads_the_results_of_earlier_invokes_with_its_steps(self) -> None:
+        self.own_app().work(proxy := self.app.proxy())
+        self.assertEqual(self.submit(loop(12, invoke("a"))).result(), [[[2]] * 12])
+        self.assertLessEqual(sum("/children?" in path for path in proxy.paths), 12)
+
+    def test_a_wake_does_not_download_the_unread_messages(self) -> None:
+        self.own_app().work(proxy := self.app.proxy())
+        flow = self.submit(wait("go"), receive("next", "add"), nap())
+        flow.suspended("go")
+        for n, topic in enumerate(["add", "add", "pay"]):
+            flow.call("send", topic, n)
+        flow.signal("go")
+        eventually(lambda: flow.status()["unreadMessages"] == 2)
+        [path] = {path for path in proxy.paths if f"{flow.id}/steps" in path}
+        listing = self.app.broker.call(path.removeprefix("/api/v1/"))
+        self.assertEqual((listing["unread"], listing.get("messages")), ({"add": 1, "pay": 1}, None))
 
 
 @also(plain=True, captured=True)

@@ -108,7 +108,7 @@ BEGIN
         SELECT f.*, row_number() OVER (ORDER BY f.name) AS place
         FROM (SELECT * FROM figures WHERE p_after IS NULL OR figures.name > p_after
               ORDER BY figures.name LIMIT p_limit + 1) f),
-    listed AS (
+    listed AS MATERIALIZED (
         SELECT f.name, f.place, queen._message_stats(f.total, f.backlog, f.processing, f.dead,
                                                     f.dead_kept, f.dropped) AS stats,
                jsonb_build_object(

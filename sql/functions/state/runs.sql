@@ -113,7 +113,7 @@ $$;
 -- How many messages of a shared cursor are leased, and when the first of these leases ends.
 CREATE OR REPLACE FUNCTION queen._leased_in(
     p_cursor queen.log_consumers, p_now timestamptz, OUT o_messages bigint, OUT o_until timestamptz)
-LANGUAGE plpgsql STABLE SET enable_sort = off AS $$
+LANGUAGE plpgsql STABLE AS $$
 BEGIN
     SELECT coalesce(sum(queen._size(r.offsets)), 0), min(r.visible_at) INTO o_messages, o_until
     FROM generate_series(0, coalesce(p_cursor.top_priority, 0)) p,
@@ -123,7 +123,7 @@ END $$;
 
 -- The leased messages of a shared cursor. With many of them, it counts the others if those have few runs.
 CREATE OR REPLACE FUNCTION queen._running_in(p_cursor queen.log_consumers, p_now timestamptz, OUT o_messages bigint)
-LANGUAGE plpgsql STABLE SET enable_sort = off AS $$
+LANGUAGE plpgsql STABLE AS $$
 DECLARE
     c_few CONSTANT integer := 32;  -- a guess
 BEGIN

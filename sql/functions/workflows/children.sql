@@ -97,7 +97,7 @@ CREATE OR REPLACE FUNCTION queen.create_children_v3(
     p_segments queen.segment_v2[], p_timers queen.timer_operation_v2[], p_queues text[], p_ids text[],
     OUT status text, OUT created integer, OUT results queen.append_result[])
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off
-SET lock_timeout = '5s' AS $$
+SET lock_timeout = '5s' SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     v_now    timestamptz := queen._clock();
     v_job    queen.jobs := (SELECT j

@@ -61,6 +61,13 @@ class Django(WorkerCase):
                         queen={"SHARED_DATABASE": False})
         self.assertEqual(self.events.wait("raised")[0]["error"], "IdConflictError")
 
+    def test_the_jobs_of_a_commit_share_requests_and_precede_a_later_callback(self) -> None:
+        proxy = self.proxy()
+        self.run_django("blog.scripts", "commit_many",
+                        queen={"SHARED_DATABASE": False, "URL": proxy.url})
+        self.assertEqual([each["waiting"] for each in self.events.wait("counted", 2)], [300, 600])
+        self.assertLess(len(proxy.bodies("push")), 300)
+
     def errors_of_commit(self, **queen: object) -> list[str]:
         self.run_django("blog.scripts", "commit_with_a_failing_send",
                         queen={"SHARED_DATABASE": False, **queen})

@@ -63,6 +63,18 @@ def commit_with_a_failing_send() -> None:
     emit("end")
 
 
+def commit_many() -> None:
+    from .tasks import app, query
+
+    def count() -> None:
+        emit("counted", waiting=app.queues[SETTINGS["queue"]].counts().waiting)
+
+    with transaction.atomic():
+        for _ in range(2):
+            query.enqueue_many([{"n": n} for n in range(300)])
+            transaction.on_commit(count)
+
+
 def commit_with_the_id_of_another_task() -> None:
     from .tasks import query, query_async
     query.options(job_id="order").enqueue()
