@@ -11,10 +11,11 @@ export const session = new Store<{ identity: Identity | null; problem?: ApiError
 const TOKEN = 'queen.token';
 
 export class ApiError extends Error {
-  /** `status` is 0 if there was no response. */
+  /** `status` is 0 if there was no response. `invalid` names the fields that the broker has rejected. */
   constructor(
     readonly status: number,
     message: string,
+    readonly invalid: string[] = [],
   ) {
     super(message);
   }
@@ -23,16 +24,22 @@ export class ApiError extends Error {
 /** Whether a proxy or the user's token denies access. */
 export const isForbidden = (error?: Error) => error instanceof ApiError && error.status === 403;
 
-function errorText(response: Response, body: string): string {
+export const isNotFound = (error?: unknown) => error instanceof ApiError && error.status === 404;
+
+/** Whether the same request may succeed later, as after a restart of the broker. */
+export const isTransient = (error?: Error) =>
+  error instanceof ApiError && (error.status === 0 || error.status === 429 || error.status >= 500);
+
+function errorOf(response: Response, body: string): ApiError {
   try {
     // A push reports its errors per item.
     const [first] = [JSON.parse(body)].flat() as Record<string, string>[];
     const text = first?.detail ?? first?.error ?? first?.reason;
-    if (text) return text;
+    if (text) return new ApiError(response.status, text, [first?.invalid ?? []].flat());
   } catch {
     // A proxy's error page is not JSON, so the status has to do.
   }
-  return `HTTP ${response.status} ${response.statusText}`;
+  return new ApiError(response.status, `HTTP ${response.status} ${response.statusText}`);
 }
 
 /** The broker's warnings about changes. The dialog that made a change shows and clears them. */
@@ -51,7 +58,7 @@ export async function request(url: string, init: RequestInit = {}): Promise<stri
   const warning = response.headers.get('x-queen-warning');
   if (warning && init.method && init.method !== 'GET') warnings.add(warning);
   if (response.ok) return body;
-  const error = new ApiError(response.status, errorText(response, body));
+  const error = errorOf(response, body);
   if (response.status === 401 && session.value.identity) session.set({ identity: null, problem: error });
   throw error;
 }

@@ -1,5 +1,6 @@
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { request } from './api';
+import { createContext } from 'preact';
+import { useContext, useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { isNotFound, isTransient, request } from './api';
 import { Store, useStore } from './store';
 
 /** Milliseconds between refreshes; 0 turns them off. */
@@ -15,11 +16,20 @@ document.addEventListener('visibilitychange', () => {
 /** An expensive request waits this many times its own duration before it repeats. */
 const BACKOFF = 5;
 const TIMEOUT_MS = 60_000;
+/** The pause before a failed request is repeated, even if refreshing is off. */
+export const RETRY_MS = 2000;
 
-/** After a failed refresh, `data` still holds the last response. */
+/** Inside a provider, a resource repeats its request when the store changes, so that it keeps step with the page. */
+export const Pace = createContext<Store<unknown> | null>(null);
+/** A resource with a longer interval, such as the history of a chart, keeps its own pace. */
+const MAX_PACED_MS = 10_000;
+
+/** After a failed refresh, `data` still holds the last response, unless the resource no longer exists. */
 export interface Resource<T> {
   data?: T;
   error?: Error;
+  /** When `data` arrived, in milliseconds since the epoch. */
+  at?: number;
 }
 
 interface Options {
@@ -43,6 +53,8 @@ export function usePoll<T>(
   const [state, setState] = useState<Resource<T> & { key: string }>({ key });
   const every = Math.max(useStore(interval) || Infinity, atLeast);
   const round = useStore(refreshes);
+  const pace = useContext(Pace);
+  const leader = atLeast <= MAX_PACED_MS ? pace : null;
   useEffect(() => {
     if (url === null) return undefined;
     const controller = new AbortController();
@@ -53,21 +65,25 @@ export function usePoll<T>(
       try {
         const signal = AbortSignal.any([controller.signal, AbortSignal.timeout(TIMEOUT_MS)]);
         const [target, init] = [resolve?.(url) ?? url, { signal, body, method: body ? 'POST' : 'GET' }];
-        result = { data: (load ? await load(target, init) : parse(await request(target, init))) as T };
+        result = { data: (load ? await load(target, init) : parse(await request(target, init))) as T, at: Date.now() };
       } catch (error) {
         result = { error: error as Error };
       }
       if (controller.signal.aborted) return;
-      setState((last) => ({ key, data: last.key === key ? last.data : undefined, ...result }));
-      const pause = Math.max(every, Math.min(BACKOFF * (performance.now() - start), TIMEOUT_MS));
-      if (pause < Infinity && !document.hidden) timer = setTimeout(() => void poll(), pause);
+      const isGone = isNotFound(result.error);
+      setState((last) => ({ key, ...(last.key === key && !isGone && { data: last.data, at: last.at }), ...result }));
+      const failed = isTransient(result.error);
+      const pause = Math.max(failed ? RETRY_MS : every, Math.min(BACKOFF * (performance.now() - start), TIMEOUT_MS));
+      if (leader && !failed)
+        leader.addEventListener('change', () => void poll(), { once: true, signal: controller.signal });
+      else if (pause < Infinity && (failed || !document.hidden)) timer = setTimeout(() => void poll(), pause);
     };
     void poll();
     return () => {
       controller.abort();
       clearTimeout(timer);
     };
-  }, [key, url, body, parse, load, resolve, every, round]);
+  }, [key, url, body, parse, load, resolve, every, round, leader]);
   return state.key === key ? state : {};
 }
 

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { plural, QUEUE_MODE, time } from '../lib/format';
-import { usePoll } from '../lib/poll';
+import { usePoll, type Resource } from '../lib/poll';
 import { href } from '../lib/router';
 import { STATES } from '../lib/states';
 import { v1 } from '../lib/url';
@@ -146,22 +146,22 @@ export function useUrgentConditions() {
   return usePoll<Report>(v1`resources/conditions`, { atLeast: 4000 });
 }
 
-export function useConditions(queue: string) {
-  type Report = { conditions: Condition[]; suspended?: Wait[]; backlogs: { message: string }[] };
-  return usePoll<Report>(v1`resources/queues/${queue}/conditions`, { atLeast: 10_000 });
+export interface ConditionReport {
+  conditions: Condition[];
+  suspended?: Wait[];
+  backlogs: { message: string }[];
 }
 
-/** The figures of the queue count the messages of these reasons, and are more recent. */
+/** The figures of the queue count the messages of these reasons, and one number is enough. */
 const withoutTotals = (condition: Condition) =>
-  ['leased', 'dead_letters'].includes(condition.reason) ? { ...condition, messages: null } : condition;
+  ['leased', 'dead_letters', 'jobs_lost'].includes(condition.reason) ? { ...condition, messages: null } : condition;
 
 /** How many conditions leave room for the charts on a laptop's screen. A list of jobs takes the room of another one. */
 const fitting = (conditions: Condition[]) => (conditions.some(({ evidence }) => evidence?.jobs?.length) ? 2 : 3);
 
 /** Why the messages of a queue are not being delivered. The broker lists those that need action first. */
-export function Conditions({ queue, report }: { queue: string; report: ReturnType<typeof useConditions> }) {
+export function Conditions({ queue, report }: { queue: string; report: Resource<ConditionReport> }) {
   const [unfolded, setUnfolded] = useState(false);
-  if (!report.data && !report.error) return <p class="muted">Checking delivery…</p>;
   return (
     <Loaded from={report}>
       {({ conditions, backlogs }) => {

@@ -1,6 +1,6 @@
 // The retrying messages and dead letters of a queue, grouped by task, error type and place.
 import { count, NONE, plural } from '../lib/format';
-import { usePoll } from '../lib/poll';
+import { usePoll, type Resource } from '../lib/poll';
 import { href } from '../lib/router';
 import { bounded, runBulk, UNNAMED } from '../lib/selection';
 import { STATES } from '../lib/states';
@@ -103,12 +103,23 @@ const columns = (queue: string, oneTask: boolean, atLeast: boolean): Column<Grou
   },
 ];
 
-export const useFailures = (queue: string) =>
-  usePoll<{ groups: Group[]; atLeast: boolean }>(v1`resources/queues/${queue}/failures`, { atLeast: 10_000 });
+export interface FailureReport {
+  groups: Group[];
+  atLeast: boolean;
+}
+
+export const useFailures = (queue: string, atLeast = 10_000) =>
+  usePoll<FailureReport>(v1`resources/queues/${queue}/failures`, { atLeast });
+
+interface Props {
+  queue: string;
+  taskName?: string;
+}
+
+export const Failures = (props: Props) => <FailureGroups {...props} report={useFailures(props.queue)} />;
 
 /** The failures of one task, or those of a whole queue. */
-export function Failures({ queue, taskName }: { queue: string; taskName?: string }) {
-  const report = useFailures(queue);
+export function FailureGroups({ queue, taskName, report }: Props & { report: Resource<FailureReport> }) {
   if (!taskName && !report.error && report.data?.groups.length === 0)
     return <Empty>No message is retrying or dead.</Empty>;
   return (

@@ -30,7 +30,7 @@ function useMessages(queue: string, status: string) {
 export function JobsByTask({ queue }: { queue: string }) {
   const waiting = useMessages(queue, 'pending');
   const running = useMessages(queue, 'processing');
-  const failures = useFailures(queue);
+  const failures = useFailures(queue, Infinity); // like the tabs and the list above it
   const report = useReport(60, queue);
   const { groups = [], atLeast } = failures.data ?? {};
   const { tasks = [] } = report.data ?? {};

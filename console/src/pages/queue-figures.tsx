@@ -1,21 +1,14 @@
 // The row of counts on the page of a queue. No other part of that page shows these totals.
 import { bytes, count } from '../lib/format';
-import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
 import { STATUSES } from '../lib/states';
-import { v1 } from '../lib/url';
 import { Tiles } from '../ui/layout';
+import type { Snapshot } from './queue-snapshot';
 
-export interface Counts {
-  partitionCount: number;
-  retainedBytes: number;
-  totals: Record<'pending' | 'processing' | 'completed' | 'dropped' | 'deadLetter', number>;
-}
-
-export function QueueFigures({ queue, counts }: { queue: string; counts: Counts }) {
-  const { partitionCount, retainedBytes, totals } = counts;
-  const held = usePoll<{ delayed: number }>(v1`resources/queues/${queue}/depth?limit=1`, { atLeast: 10_000 }).data;
-  const pushes = usePoll<{ count: number }>(v1`timers/${queue}?mode=count&prefix=delay:`, { atLeast: 10_000 }).data;
+export function QueueFigures({ queue, snapshot }: { queue: string; snapshot: Snapshot }) {
+  const { partitionCount, retainedBytes, totals } = snapshot.detail;
+  const held = snapshot.depth.data;
+  const pushes = snapshot.delayedPushes.data;
   const messages = (status: string, n: number) => <a href={href('messages', { queue, status })}>{count(n)}</a>;
   return (
     <Tiles

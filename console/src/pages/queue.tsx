@@ -1,31 +1,24 @@
 import { time } from '../lib/format';
-import { usePoll } from '../lib/poll';
 import { useStrategies } from '../lib/queue-facts';
 import { href, useParams } from '../lib/router';
-import { v1 } from '../lib/url';
 import { Badge, Loaded, Page } from '../ui/layout';
+import { CountedAt, InStep } from '../ui/moment';
 import { Tabs } from '../ui/tabs';
-import { Conditions, useConditions } from './conditions';
+import { Conditions } from './conditions';
 import { Consumers } from './consumers';
-import { Failures } from './failures';
+import { FailureGroups } from './failures';
 import { GroupTable } from './groups';
 import { FindJob } from './job-actions';
 import { Limits } from './limits';
 import { Partitions } from './partitions';
 import { DeleteQueue, PauseQueue, PurgeQueue, PushMessage } from './queue-actions';
-import { QueueFigures, type Counts } from './queue-figures';
-import { Options, type OptionSources, type QueueOptions } from './queue-options';
+import { QueueFigures } from './queue-figures';
+import { Options } from './queue-options';
+import { useSnapshot, type Detail, type Snapshot } from './queue-snapshot';
 import { Retrying } from './retrying';
 import { SuspendedJobs } from './suspended';
 import { TopKeys } from './top-keys';
 import { Traffic } from './traffic';
-
-interface Detail extends Counts {
-  createdAt: string;
-  paused: boolean;
-  options: QueueOptions;
-  optionSources?: OptionSources;
-}
 
 function Description({ queue, detail: { createdAt, paused, options } }: { queue: string; detail: Detail }) {
   const strategyOf = useStrategies();
@@ -48,13 +41,13 @@ function tabOfList(params: Record<string, string>) {
   return uses('groups') || uses('consumers') ? 'consumers' : undefined;
 }
 
-function Sections({ queue, detail }: { queue: string; detail: Detail }) {
-  const { totals, options, optionSources } = detail;
-  const report = useConditions(queue);
+function Sections({ queue, snapshot }: { queue: string; snapshot: Snapshot }) {
+  const { totals, options, optionSources } = snapshot.detail;
+  const report = snapshot.conditions;
   const waits = report.data?.suspended;
   const failures = (
     <>
-      <Failures queue={queue} />
+      <FailureGroups queue={queue} report={snapshot.failures} />
       <Retrying queue={queue} />
     </>
   );
@@ -75,7 +68,7 @@ function Sections({ queue, detail }: { queue: string; detail: Detail }) {
   return (
     <>
       <Conditions queue={queue} report={report} />
-      <QueueFigures queue={queue} counts={detail} />
+      <QueueFigures queue={queue} snapshot={snapshot} />
       <Traffic queue={queue} backlog={totals.pending + totals.processing} />
       <Tabs
         initial={tabOfList(useParams())}
@@ -98,7 +91,8 @@ function Sections({ queue, detail }: { queue: string; detail: Detail }) {
 
 export function Queue() {
   const { queue = '' } = useParams();
-  const detail = usePoll<Detail>(v1`resources/queues/${queue}?limit=1`);
+  const snapshot = useSnapshot(queue);
+  const detail = snapshot.data?.detail;
   const actions = (
     <>
       <a class="button" href={href('messages', { queue })}>
@@ -109,7 +103,7 @@ export function Queue() {
       </a>
       <FindJob queue={queue} />
       <PushMessage queue={queue} />
-      <PauseQueue queue={queue} paused={!!detail.data?.paused} />
+      <PauseQueue queue={queue} paused={!!detail?.paused} />
       <PurgeQueue queue={queue} />
       <DeleteQueue queue={queue} />
     </>
@@ -117,10 +111,13 @@ export function Queue() {
   return (
     <Page
       title={queue}
-      note={detail.data && <Description queue={queue} detail={detail.data} />}
-      actions={detail.data && actions}
+      status={<CountedAt at={snapshot.at} />}
+      note={detail && <Description queue={queue} detail={detail} />}
+      actions={detail && actions}
     >
-      <Loaded from={detail}>{(loaded) => <Sections key={queue} queue={queue} detail={loaded} />}</Loaded>
+      <InStep at={snapshot.at}>
+        <Loaded from={snapshot}>{(loaded) => <Sections key={queue} queue={queue} snapshot={loaded} />}</Loaded>
+      </InStep>
     </Page>
   );
 }

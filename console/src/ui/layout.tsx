@@ -15,7 +15,8 @@ interface Section {
 
 const LONG_TITLE = 40;
 
-export function Page({ title, note, actions, children }: Section) {
+/** `status` stands beside the title. */
+export function Page({ title, status, note, actions, children }: Section & { status?: ComponentChildren }) {
   useEffect(() => {
     document.title = `${withoutOverrides(title)} · Queen`;
   }, [title]);
@@ -23,7 +24,12 @@ export function Page({ title, note, actions, children }: Section) {
     <main>
       <header>
         <div>
-          <h1 class={title.length > LONG_TITLE ? 'long' : undefined}>{title}</h1>
+          <div class="title">
+            <h1 tabIndex={-1} class={title.length > LONG_TITLE ? 'long' : undefined}>
+              {title}
+            </h1>
+            {status && <small>{status}</small>}
+          </div>
           {note && <p class="muted">{note}</p>}
         </div>
         <div class="actions">{actions}</div>
