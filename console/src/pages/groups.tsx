@@ -1,11 +1,12 @@
 import { send } from '../lib/api';
 import { count, groupName, plural, QUEUE_MODE, seconds } from '../lib/format';
-import { usePoll } from '../lib/poll';
+import { usePoll, type Resource } from '../lib/poll';
 import { navigate, useParams } from '../lib/router';
 import { STATUSES } from '../lib/states';
 import { v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { GroupLink, Loaded, Page, QueueLink, Tiles } from '../ui/layout';
+import { CountedAt, InStep } from '../ui/moment';
 import { SearchTable } from '../ui/search-table';
 import { numeric, type Column } from '../ui/table';
 import { BacklogHistory } from './backlog';
@@ -85,10 +86,14 @@ type Depth = Record<
 
 export function Group() {
   const { group = '', queue = '' } = useParams();
-  const depth = usePoll<Depth>(v1`resources/queues/${queue}/depth?limit=1&group=${group}`);
+  // The depth is reported for any name, so another route must say whether the group exists.
+  const known = usePoll<object>(v1`consumer-groups/${group}?queue=${queue}`, { atLeast: 60_000 });
+  const counted = usePoll<Depth>(v1`resources/queues/${queue}/depth?limit=1&group=${group}`);
+  const depth: Resource<Depth> = known.data ? counted : { error: known.error };
   return (
     <Page
       title={groupName(group)}
+      status={<CountedAt at={depth.at} />}
       note={
         <>
           Consumer group of <QueueLink queue={queue} />
@@ -105,7 +110,7 @@ export function Group() {
     >
       <Loaded from={depth}>
         {(counts) => (
-          <>
+          <InStep at={depth.at}>
             <Tiles
               items={{
                 [STATUSES.pending.label]: count(counts.pending),
@@ -122,7 +127,7 @@ export function Group() {
             </div>
             <Consumers queue={queue} group={group} />
             <Partitions queue={queue} group={group} />
-          </>
+          </InStep>
         )}
       </Loaded>
     </Page>

@@ -1,12 +1,12 @@
 // Every change goes through a dialog. The dialog is rendered outside the page and keeps the props that
 // it was opened with, so a refresh cannot change what the user is confirming.
-import type { ComponentChildren } from 'preact';
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { useRole, type Role, warnings } from '../lib/api';
+import { createContext, type ComponentChildren } from 'preact';
+import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { ApiError, useRole, type Role, warnings } from '../lib/api';
 import { refresh } from '../lib/poll';
 import { Store, useStore } from '../lib/store';
 import { withoutOverrides } from './direction';
-import { Field, submitted, type Values } from './form';
+import { Field, Rejection, submitted, type Values } from './form';
 
 export interface Progress {
   report: (text: string) => void;
@@ -45,13 +45,35 @@ export function Action({
   );
 }
 
-function Dialog({ label, title = label, danger, wide, confirm, run, children }: Props) {
+/** What the content of a dialog asks for, once it knows the effect of the change. */
+interface Guard {
+  blocked?: boolean;
+  confirm?: string;
+}
+
+const SetGuard = createContext<((guard: Guard) => void) | null>(null);
+
+/** Lets the content of a dialog hold back its submission, or ask for a typed name. */
+export function useGuard({ blocked, confirm }: Guard) {
+  const setGuard = useContext(SetGuard);
+  useLayoutEffect(() => setGuard?.({ blocked, confirm }), [setGuard, blocked, confirm]);
+}
+
+function Dialog({ label, title = label, danger, wide, confirm: always, run, children }: Props) {
   const element = useRef<HTMLDialogElement>(null);
   const [progress, setProgress] = useState('');
-  const [error, setError] = useState('');
+  const [error, setError] = useState<{ field?: string; message?: string }>({});
+  const [guard, setGuard] = useState<Guard>({});
+  const confirm = always ?? guard.confirm;
   const [typed, setTyped] = useState('');
-  const confirmed = withoutOverrides(typed) === withoutOverrides(confirm ?? '');
+  const confirmed = !guard.blocked && (!confirm || withoutOverrides(typed) === withoutOverrides(confirm));
   useLayoutEffect(() => element.current?.showModal(), []);
+  // A long form scrolls, so its error may be out of sight.
+  useLayoutEffect(() => {
+    if (!error.message) return;
+    element.current?.querySelector<HTMLElement>('[aria-invalid]')?.focus({ preventScroll: true });
+    element.current?.querySelector('[role=alert]')?.scrollIntoView({ block: 'center' });
+  }, [error]);
 
   function close() {
     if (!element.current) return;
@@ -62,7 +84,7 @@ function Dialog({ label, title = label, danger, wide, confirm, run, children }: 
   async function submit(values: Values) {
     if (!run) return;
     const cancelled = () => !element.current;
-    setError('');
+    setError({});
     setProgress('Working…');
     try {
       warnings.clear();
@@ -73,7 +95,9 @@ function Dialog({ label, title = label, danger, wide, confirm, run, children }: 
     } catch (failure) {
       const { message } = failure as Error;
       if (cancelled()) notice.set({ text: `${label} failed: ${message}` });
-      setError(message);
+      const invalid = failure instanceof ApiError ? failure.invalid : [];
+      const field = invalid.find((name) => element.current?.querySelector(`.field [name="${CSS.escape(name)}"]`));
+      setError({ field, message });
       setProgress('');
     }
     refresh();
@@ -83,13 +107,20 @@ function Dialog({ label, title = label, danger, wide, confirm, run, children }: 
     <dialog ref={element} class={wide ? 'wide' : undefined} aria-label={title} onClose={close}>
       <form onSubmit={submitted(submit)}>
         <h2>{title}</h2>
-        {children}
+        <SetGuard.Provider value={setGuard}>
+          <Rejection.Provider value={error}>{children}</Rejection.Provider>
+        </SetGuard.Provider>
         {confirm && (
-          <Field label={`Type “${confirm}” to confirm`} onInput={(event) => setTyped(event.currentTarget.value)} />
+          <Field
+            label={`Type “${confirm}” to confirm`}
+            name={guard.confirm && 'confirmed'}
+            value={typed}
+            onInput={(event) => setTyped(event.currentTarget.value)}
+          />
         )}
-        {error && (
+        {error.message && !error.field && (
           <p class="error" role="alert">
-            {error}
+            {error.message}
           </p>
         )}
         <footer>
@@ -98,7 +129,7 @@ function Dialog({ label, title = label, danger, wide, confirm, run, children }: 
             {run && !progress && !label.startsWith('Cancel') ? 'Cancel' : 'Close'}
           </button>
           {run && (
-            <button class={danger ? 'primary danger' : 'primary'} disabled={!!progress || !confirmed}>
+            <button class={danger || guard.confirm ? 'primary danger' : 'primary'} disabled={!!progress || !confirmed}>
               {label}
             </button>
           )}

@@ -1,5 +1,5 @@
-import type { ComponentChildren, InputHTMLAttributes, LooseInputHTMLAttributes } from 'preact';
-import { useId, useState } from 'preact/hooks';
+import { createContext, type ComponentChildren, type InputHTMLAttributes, type LooseInputHTMLAttributes } from 'preact';
+import { useContext, useId, useState } from 'preact/hooks';
 import { refresh } from '../lib/poll';
 import { setParams, useParams } from '../lib/router';
 import { query } from '../lib/url';
@@ -17,31 +17,42 @@ export function submitted(handle: (values: Values) => unknown) {
 /** Converts the value of a field in seconds. An empty field gives undefined. */
 export const milliseconds = (seconds?: string) => (seconds ? Math.round(Number(seconds) * 1000) : undefined);
 
-/** The help is outside the label, so that it describes the control and is not part of its name. */
-function WithHelp({ id, help, children }: { id: string; help?: string; children: ComponentChildren }) {
-  if (!help) return <>{children}</>;
-  return (
-    <div class="field">
-      {children}
-      <small id={id}>{help}</small>
-    </div>
-  );
+/** Why a dialog's last submission failed, and the name of the field at fault. It is null outside a dialog. */
+export const Rejection = createContext<{ field?: string; message?: string } | null>(null);
+
+/** Returns the attributes that tie a control to its help and its error, and a function that lays the three out. */
+function useNotes(name: unknown, help?: string) {
+  const id = useId();
+  const rejection = useContext(Rejection);
+  const error = name && rejection?.field === name ? rejection.message : undefined;
+  const describedBy = [help && id, error && `${id}-error`].filter(Boolean).join(' ');
+  return {
+    aria: { 'aria-describedby': describedBy || undefined, 'aria-invalid': error ? true : undefined },
+    // The notes are outside the label, so that they describe the control and are not part of its name.
+    withNotes: (label: ComponentChildren) =>
+      help || rejection ? (
+        <div class="field">
+          {label}
+          {error && (
+            <small id={`${id}-error`} class="rejected" role="alert">
+              {error}
+            </small>
+          )}
+          {help && <small id={id}>{help}</small>}
+        </div>
+      ) : (
+        <>{label}</>
+      ),
+  };
 }
 
 export function Field({ label, help, ...input }: { label: string; help?: string } & LooseInputHTMLAttributes) {
-  const id = useId();
-  return (
-    <WithHelp id={id} help={help}>
-      <label>
-        {label}
-        <input
-          autocomplete="off"
-          spellcheck={false}
-          aria-describedby={help && id}
-          {...(input as InputHTMLAttributes)}
-        />
-      </label>
-    </WithHelp>
+  const { aria, withNotes } = useNotes(input.name, help);
+  return withNotes(
+    <label>
+      {label}
+      <input autocomplete="off" spellcheck={false} {...aria} {...(input as InputHTMLAttributes)} />
+    </label>,
   );
 }
 
@@ -107,23 +118,16 @@ export function Choice({
   initial: string;
 }) {
   const [value, setValue] = useState(initial);
-  const id = useId();
-  return (
-    <WithHelp id={id} help={help}>
-      <label>
-        {label}
-        <select
-          aria-describedby={help && id}
-          name={name}
-          value={value}
-          onInput={(event) => setValue(event.currentTarget.value)}
-        >
-          {options.map(([option, text]) => (
-            <option value={option}>{text}</option>
-          ))}
-        </select>
-      </label>
-    </WithHelp>
+  const { aria, withNotes } = useNotes(name, help);
+  return withNotes(
+    <label>
+      {label}
+      <select {...aria} name={name} value={value} onInput={(event) => setValue(event.currentTarget.value)}>
+        {options.map(([option, text]) => (
+          <option value={option}>{text}</option>
+        ))}
+      </select>
+    </label>,
   );
 }
 
