@@ -101,6 +101,7 @@ function BulkActions({ filter, total, selected }: { filter: Selection; total: st
         run={(_, progress) => runBulk([{ url: v1`dlq/delete`, body: filter }], deleted, progress)}
       >
         <p>This permanently deletes every dead letter that matches the filter: {total} when the list was loaded.</p>
+        <p>Their jobs cannot be retried afterwards.</p>
       </Action>
     </>
   );
@@ -138,6 +139,11 @@ function RowActions({ letter }: { letter: DeadLetter }) {
         <p>
           This permanently deletes the dead letters of <b>{letter.transactionId}</b> in all consumer groups.
         </p>
+        {letter.jobId && (
+          <p class="warning">
+            The job <b>{letter.jobId}</b> stays dead, and cannot be retried afterwards.
+          </p>
+        )}
       </Action>
     </>
   );

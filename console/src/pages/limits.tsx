@@ -1,5 +1,7 @@
 // The limits of a queue and of its keys, and the keys whose jobs they hold.
+import { useState } from 'preact/hooks';
 import { send } from '../lib/api';
+import { configure } from '../lib/existing-queue';
 import { count, NONE, plural, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
@@ -68,7 +70,7 @@ function ChangeLimits({ report }: { report: Report }) {
     const changed = fields
       .filter(({ name, defaultValue }) => values[name] !== defaultValue)
       .map(({ name }) => [name, isRate(name) ? values[name] : Number(values[name])] as const);
-    await send('POST', v1`configure`, { queue: report.queue, mode: 'merge', options: Object.fromEntries(changed) });
+    await configure(report.queue, Object.fromEntries(changed));
     return `Saved the limits of ${report.queue}.`;
   }
   return (
@@ -85,27 +87,63 @@ function ChangeLimits({ report }: { report: Report }) {
 
 const overrideUrl = (queue: string, key: string) => v1`resources/queues/${queue}/limits/${key}`;
 
-function SetOverride({ label, queue, initial }: { label: string; queue: string; initial?: Override }) {
-  async function run({ key = '', running, rate, burst }: Values) {
-    const number = (text?: string) => (text ? Number(text) : null);
-    const limit = { running: number(running), rate: rate === '0' ? '' : rate || null, burst: number(burst) };
-    await send('PUT', overrideUrl(queue, key), limit);
+/** The text of each field for the present override of a key. */
+function overrideTexts({ overrides }: Report, key: string) {
+  const { running, rate, burst } = overrides.find((each) => each.key === key) ?? {};
+  return { running: String(running ?? ''), rate: rate === '' ? '0' : (rate ?? ''), burst: String(burst ?? '') };
+}
+
+type OverrideField = keyof ReturnType<typeof overrideTexts>;
+
+/** A field shows the present value for the typed key, until the user edits it. */
+function OverrideFields({ report, name }: { report: Report; name: string }) {
+  const [key, setKey] = useState(name);
+  const [edits, setEdits] = useState<Values>({});
+  const present = overrideTexts(report, key);
+  const bound = (field: OverrideField) => ({
+    name: field,
+    value: edits[field] ?? present[field],
+    onInput: ({ currentTarget }: { currentTarget: HTMLInputElement }) =>
+      setEdits({ ...edits, [field]: currentTarget.value }),
+  });
+  return (
+    <>
+      <div class="pairs">
+        <Field
+          label="Key"
+          help="End it with * to match a prefix."
+          name="key"
+          value={key}
+          onInput={(event) => setKey(event.currentTarget.value)}
+          required
+        />
+        <Field label="Running" type="number" min={0} {...bound('running')} />
+        <Field label="Rate" help={RATE_HELP} {...bound('rate')} />
+        <Field label="Burst" type="number" min={0} {...bound('burst')} />
+      </div>
+      {key !== name && report.overrides.some((each) => each.key === key) && (
+        <p class="warning">This key already has an override. The fields that you have not edited show its values.</p>
+      )}
+    </>
+  );
+}
+
+function SetOverride({ label, report, name = '' }: { label: string; report: Report; name?: string }) {
+  const { queue } = report;
+  async function run({ key = '', ...values }: Values) {
+    // The request replaces the whole override, so an unchanged field takes the value that it has by now.
+    const shown = overrideTexts(report, key);
+    const latest = overrideTexts(await send<Report>('GET', v1`resources/queues/${queue}/limits?limit=1`), key);
+    const text = (field: OverrideField) => (values[field] === shown[field] ? latest : values)[field];
+    const number = (field: OverrideField) => (text(field) ? Number(text(field)) : null);
+    const rate = text('rate') === '0' ? '' : text('rate') || null;
+    await send('PUT', overrideUrl(queue, key), { running: number('running'), rate, burst: number('burst') });
     return `Saved the limits of ${key}.`;
   }
   return (
     <Action label={label} title="Override the limits of a key" run={run}>
       <p>An empty field keeps the value that the queue has for each key, and 0 lifts that limit.</p>
-      <div class="pairs">
-        <Field label="Key" help="End it with * to match a prefix." name="key" defaultValue={initial?.key} required />
-        <Field label="Running" name="running" type="number" min={0} defaultValue={initial?.running ?? ''} />
-        <Field
-          label="Rate"
-          help={RATE_HELP}
-          name="rate"
-          defaultValue={initial?.rate === '' ? 0 : (initial?.rate ?? '')}
-        />
-        <Field label="Burst" name="burst" type="number" min={0} defaultValue={initial?.burst ?? ''} />
-      </div>
+      <OverrideFields report={report} name={name} />
     </Action>
   );
 }
@@ -134,8 +172,11 @@ function EndHold({ queue, name }: { queue: string; name?: string }) {
   );
 }
 
-const heldColumns = ({ queue, overrides }: Report): Column<HeldKey>[] => [
-  { title: 'Held key', cell: ({ key }) => <a href={href('messages', { queue, partition: key })}>{key}</a> },
+const heldColumns = (report: Report): Column<HeldKey>[] => [
+  {
+    title: 'Held key',
+    cell: ({ key }) => <a href={href('messages', { queue: report.queue, partition: key })}>{key}</a>,
+  },
   { title: 'Held by', cell: ({ reason }) => <Badge>{REASONS[reason]}</Badge> },
   { title: 'Until', cell: ({ reason, until }) => holdEnd(reason, until) },
   numeric(STATES.running.label, 'running'),
@@ -145,8 +186,8 @@ const heldColumns = ({ queue, overrides }: Report): Column<HeldKey>[] => [
     kind: 'controls',
     cell: ({ key, reason }) => (
       <>
-        {reason === 'throttled' && <EndHold queue={queue} name={key} />}
-        <SetOverride label="Override" queue={queue} initial={overrides.find((each) => each.key === key) ?? { key }} />
+        {reason === 'throttled' && <EndHold queue={report.queue} name={key} />}
+        <SetOverride label="Override" report={report} name={key} />
       </>
     ),
   },
@@ -154,7 +195,7 @@ const heldColumns = ({ queue, overrides }: Report): Column<HeldKey>[] => [
 
 const overridden = (value?: number | string | null) => (value == null ? NONE : value || 'No limit');
 
-const overrideColumns = (queue: string): Column<Override>[] => [
+const overrideColumns = (report: Report): Column<Override>[] => [
   { title: 'Overridden key', cell: ({ key }) => key },
   { title: STATES.running.label, kind: 'number', cell: ({ running }) => overridden(running) },
   { title: 'Rate', kind: 'number', cell: ({ rate }) => overridden(rate) },
@@ -164,8 +205,8 @@ const overrideColumns = (queue: string): Column<Override>[] => [
     kind: 'controls',
     cell: (row) => (
       <>
-        <SetOverride label="Change" queue={queue} initial={row} />
-        <RemoveOverride queue={queue} override={row} />
+        <SetOverride label="Change" report={report} name={row.key} />
+        <RemoveOverride queue={report.queue} override={row} />
       </>
     ),
   },
@@ -177,7 +218,7 @@ export function Limits({ queue }: { queue: string }) {
   const actions = limits.data && (
     <>
       {limits.data.heldBy === 'throttled' && <EndHold queue={queue} />}
-      <SetOverride label="Add override" queue={queue} />
+      <SetOverride label="Add override" report={limits.data} />
       <ChangeLimits report={limits.data} />
     </>
   );
@@ -203,7 +244,7 @@ export function Limits({ queue }: { queue: string }) {
               {heldKeyCount > heldKeys.length && (
                 <footer class="muted">Of {plural(heldKeyCount, 'held key')}, these have the most waiting jobs.</footer>
               )}
-              {overrides.length > 0 && <Table rows={overrides} columns={overrideColumns(queue)} empty="" />}
+              {overrides.length > 0 && <Table rows={overrides} columns={overrideColumns(report)} empty="" />}
             </>
           );
         }}

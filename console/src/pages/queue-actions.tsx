@@ -1,10 +1,11 @@
 import { send } from '../lib/api';
+import { requireQueue } from '../lib/existing-queue';
 import { plural, seconds } from '../lib/format';
 import { validHeaders, validPayload, withVerbatim } from '../lib/json';
 import { navigate } from '../lib/router';
 import { v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
-import { Field, HeadersField, JobFields, jobValues, milliseconds, PayloadField, type Values } from '../ui/form';
+import { Check, Field, HeadersField, JobFields, jobValues, milliseconds, PayloadField, type Values } from '../ui/form';
 
 export function CreateQueue() {
   async function run({ queue }: Values) {
@@ -71,6 +72,13 @@ function duplicateReason({ jobId, transactionId, delay }: Values, offset?: numbe
     : 'An unfinished job already has this job id.';
 }
 
+export const MayCreateQueue = () => <Check name="create">Create a missing queue</Check>;
+
+/** Checks the field `queue` of a form that has MayCreateQueue. */
+export async function checkQueue({ queue = '', create }: Values) {
+  if (!create) await requireQueue(queue, 'Correct the name, or choose to create it.');
+}
+
 async function push(values: Values) {
   const { queue, partition, transactionId, delay, headers, payload = '' } = values;
   const delayMs = milliseconds(delay) || undefined;
@@ -78,6 +86,7 @@ async function push(values: Values) {
     { queue, partition, transactionId: transactionId || undefined, delayMs, ...jobValues(values) },
     { payload: validPayload(payload), headers: validHeaders(headers) },
   );
+  await checkQueue(values);
   type Result = { status: string; offset?: number; error?: string };
   const [result] = await send<[Result]>('POST', v1`push`, `{"items":[${item}]}`);
   if (result.status === 'queued' && delayMs) return `The message waits as a timer for ${seconds(delayMs / 1000)}.`;
@@ -98,6 +107,7 @@ export function PushMessage({ queue }: { queue?: string }) {
       </div>
       <HeadersField />
       <PayloadField />
+      <MayCreateQueue />
     </Action>
   );
 }

@@ -1,6 +1,5 @@
-import { send } from '../lib/api';
+import { configure } from '../lib/existing-queue';
 import { count } from '../lib/format';
-import { v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { Choice, Field, type Values } from '../ui/form';
 import { Badge, Card, Facts } from '../ui/layout';
@@ -125,7 +124,7 @@ function EditOptions({ queue, options }: { queue: string; options: QueueOptions 
     const changed = Object.fromEntries(edited.map(([name, option]) => [name, parse(option, values[name])]));
     // The broker keeps dead letters if either option is on.
     if ('deadLetterQueue' in changed) changed.dlqAfterMaxRetries = changed.deadLetterQueue;
-    await send('POST', v1`configure`, { queue, mode: 'merge', options: changed });
+    await configure(queue, changed);
     return `Saved the options of ${queue}.`;
   }
   return (
@@ -170,7 +169,7 @@ function plain(value: unknown) {
 
 function ResetOption({ queue, name, to }: { queue: string; name: string; to: unknown }) {
   async function run() {
-    await send('POST', v1`configure`, { queue, mode: 'merge', options: { [name]: null } });
+    await configure(queue, { [name]: null });
     return `Reset ${name} of ${queue}.`;
   }
   return (

@@ -1,4 +1,4 @@
-import { send } from '../lib/api';
+import { ApiError, send } from '../lib/api';
 import { NONE, recurrence, time, toIso, type Recurrence } from '../lib/format';
 import { parseExact, validHeaders, validPayload, withVerbatim } from '../lib/json';
 import { usePoll } from '../lib/poll';
@@ -7,6 +7,7 @@ import { STATES } from '../lib/states';
 import { query, v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import {
+  Check,
   Choice,
   Field,
   Filters,
@@ -17,10 +18,12 @@ import {
   PayloadField,
   type Values,
 } from '../ui/form';
-import { Badge, Card, Empty, Facts, Headers, JobLink, Json, Loaded, Page } from '../ui/layout';
+import { Badge, Card, Empty, Facts, Headers, JobLink, Json, Loaded, Page, Preview } from '../ui/layout';
 import { SearchTable } from '../ui/search-table';
 import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
+import { argumentsOf, taskCall } from './job-model';
 import { WordBadge } from './job-state';
+import { checkQueue, MayCreateQueue } from './queue-actions';
 
 interface Timer extends Recurrence {
   timerKey: string;
@@ -56,13 +59,22 @@ const toBase64 = (text: string) =>
 const fromBase64 = (text: string) =>
   new TextDecoder().decode(Uint8Array.from(atob(text), (char) => char.charCodeAt(0)));
 
-async function schedule({ at, delay, every, cron, timezone, headers, payload = '', ...names }: Values) {
+/** A new timer replaces the one with its key, whose payload and times the form does not show. */
+async function checkKey({ queue = '', timerKey = '' }: Values) {
+  const { found } = await send<TimerContent>('GET', v1`timers/${queue}/${timerKey}`);
+  if (found) throw new ApiError(409, 'A timer has this key. Change the key, or choose to replace it.', ['timerKey']);
+}
+
+async function schedule(values: Values) {
+  const { at, delay, every, cron, timezone, headers, payload = '', queue, timerKey, partition } = values;
   if (!at && !delay && !every && !cron) throw new Error('Give a delay, a time or a way to repeat.');
   const txn = `console-${crypto.getRandomValues(new BigUint64Array(1)).join()}`;
   const operation = {
     op: 'schedule',
-    ...names,
-    ...jobValues(names),
+    queue,
+    timerKey,
+    partition,
+    ...jobValues(values),
     txn,
     at: toIso(at) || undefined,
     delayMs: milliseconds(delay),
@@ -71,6 +83,8 @@ async function schedule({ at, delay, every, cron, timezone, headers, payload = '
     payload: toBase64(validPayload(payload)),
   };
   const body = `[${withVerbatim(operation, { headers: validHeaders(headers) })}]`;
+  await checkQueue(values);
+  if (!values.replace) await checkKey(values);
   const { results } = await send<{ results: [Result] }>('POST', v1`timers`, body);
   check(results[0]);
   return `The timer is ${results[0].status} for ${time(results[0].deliverAt)}.`;
@@ -79,10 +93,7 @@ async function schedule({ at, delay, every, cron, timezone, headers, payload = '
 function Schedule({ queue }: { queue?: string }) {
   return (
     <Action label="Schedule timer" run={schedule}>
-      <p>
-        A timer replaces any timer with the same queue and key. For one that repeats, the delay or time is an optional
-        start.
-      </p>
+      <p>For a timer that repeats, the delay or time is an optional start.</p>
       <Field label="Key" name="timerKey" required />
       <div class="pairs">
         <Field label="Queue" name="queue" defaultValue={queue} required />
@@ -96,6 +107,8 @@ function Schedule({ queue }: { queue?: string }) {
         <JobFields />
       </div>
       <PayloadField />
+      <Check name="replace">Replace an existing timer</Check>
+      <MayCreateQueue />
     </Action>
   );
 }
@@ -110,11 +123,13 @@ export interface TimerContent {
   headers?: object;
 }
 
+const isReadable = (timer: TimerContent) => 'data' in timer || !(timer.encrypted || timer.payloadZstd);
+const dataOf = (timer: TimerContent) => ('data' in timer ? timer.data : parseExact(fromBase64(timer.payload)));
+
 /** `show` selects the part of the payload to show. */
 export function TimerPayload({ timer, show }: { timer: TimerContent; show?: (data: unknown) => unknown }) {
-  if (!('data' in timer) && (timer.encrypted || timer.payloadZstd))
-    return <Empty>The payload is {timer.encrypted ? 'encrypted' : 'compressed'}.</Empty>;
-  const data = 'data' in timer ? timer.data : parseExact(fromBase64(timer.payload));
+  if (!isReadable(timer)) return <Empty>The payload is {timer.encrypted ? 'encrypted' : 'compressed'}.</Empty>;
+  const data = dataOf(timer);
   return <Json value={show ? show(data) : data} />;
 }
 
@@ -191,6 +206,35 @@ function state({ claimed, attempts, paused, suspended }: Timer) {
   return <WordBadge word={attempts > 0 ? STATES.retrying : suspended ? STATES.suspended : STATES.scheduled} />;
 }
 
+/** Returns undefined for a payload that is gone, unreadable or not JSON. */
+function parseData(text: string) {
+  const timer = parseExact(text) as TimerContent;
+  try {
+    return timer.found && isReadable(timer) ? dataOf(timer) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Only its payload tells one untracked job from another, and the list of timers has no payloads. */
+function UntrackedJob({ queue, timer }: { queue: string; timer: Timer }) {
+  const { data } = usePoll<unknown>(v1`timers/${queue}/${timer.timerKey}`, { parse: parseData, atLeast: Infinity });
+  const task = timer.taskName ?? taskCall(data)?.task;
+  if (data === undefined) return <>{task ?? NONE}</>;
+  return (
+    <div class="lines">
+      {task && <span>{task}</span>}
+      <Preview value={argumentsOf(data)} />
+    </div>
+  );
+}
+
+function JobOf({ queue, timer }: { queue: string; timer: Timer }) {
+  if (repeats(timer)) return <>{timer.taskName ?? NONE}</>;
+  if (timer.jobId) return <JobLink queue={queue} jobId={timer.jobId} />;
+  return <UntrackedJob queue={queue} timer={timer} />;
+}
+
 const ORDERS = Object.entries({ due: 'Due time', key: 'Key' });
 
 function QueueTimers({ queue, order, start }: { queue: string; order: string; start?: string }) {
@@ -203,9 +247,8 @@ function QueueTimers({ queue, order, start }: { queue: string; order: string; st
     { title: 'Key', kind: 'name', cell: (row) => row.timerKey },
     {
       title: 'Job',
-      kind: 'name',
-      cell: (row) =>
-        row.jobId && !repeats(row) ? <JobLink queue={queue} jobId={row.jobId} /> : (row.taskName ?? NONE),
+      kind: 'fill',
+      cell: (row) => <JobOf queue={queue} timer={row} />,
     },
     { title: 'Partition', kind: 'name', cell: (row) => row.partition },
     { title: 'Due', cell: (row) => time(row.deliverAt) },
