@@ -30,6 +30,7 @@ import {
   QueueLink,
   TaskLink,
 } from '../ui/layout';
+import { CountedAt } from '../ui/moment';
 import { SearchTable } from '../ui/search-table';
 import { numeric, PAGE_SIZE, Table, useCursor, type Column } from '../ui/table';
 import { argumentsOf, taskCall, UNFINISHED } from './job-model';
@@ -163,7 +164,12 @@ function JobList({ queues, isStream, selection, onlyTracked }: View) {
     </>
   );
   const largest = queues.length > MAX_QUEUES ? `the ${MAX_QUEUES} largest of ` : '';
-  const note = queue ? 'Newest first' : `The newest of ${largest}${plural(queues.length, 'task queue')}`;
+  const order = queue ? 'Newest first' : `The newest of ${largest}${plural(queues.length, 'task queue')}`;
+  const note = (
+    <>
+      {order} {pages.data && ['· ', <CountedAt at={pages.at} />]}
+    </>
+  );
   return (
     <Card title={onlyTracked ? 'Tracked jobs' : 'Jobs'} note={note} actions={actions}>
       <Loaded from={pages}>
@@ -179,6 +185,11 @@ function JobList({ queues, isStream, selection, onlyTracked }: View) {
                 empty={next ? `No match so far. ${more}` : 'No jobs match.'}
               />
               {queue && pager(next)}
+              {!queue && jobs.length > 0 && (next || jobs.length > PAGE_SIZE) && (
+                <footer class="muted">
+                  Only the newest jobs are listed. Choose a queue below to page through all of its jobs.
+                </footer>
+              )}
             </>
           );
         }}
@@ -232,29 +243,36 @@ export function Jobs() {
   const { queue, state, taskName, args, ...params } = useParams();
   const { errorType, errorPlace, error, partition, idPrefix, parent, waitsFor, minDurationMs, from, to } = params;
   const fields = { errorType, errorPlace, error, partition, idPrefix, parent, waitsFor, minDurationMs };
-  const rare = args ? {} : select({ ...fields, from: toIso(from), to: toIso(to) });
+  const rare = select({ ...fields, from: toIso(from), to: toIso(to) });
   const view = { selection: { ...select({ state, taskName }), ...rare }, onlyTracked: Object.keys(rare).length > 0 };
   const scope = useScope(queue);
+  const conflicts = !!args && view.onlyTracked;
   return (
     <Page title="Jobs" note="An untracked job is listed for as long as its message is kept.">
-      <Filters more={args ? undefined : <RareFields />} usesMore={view.onlyTracked}>
+      <Filters more={<RareFields />} usesMore={view.onlyTracked}>
         <Field label="Arguments" name="args" defaultValue={args} placeholder="order=4711" />
         <Field label="Task" name="taskName" defaultValue={taskName} />
         <Field label="Queue" name="queue" defaultValue={queue} />
       </Filters>
       <Loaded from={scope}>
-        {(found) => (
-          <>
-            {queue && found.isStream ? (
-              <p class="muted">
-                <QueueLink queue={queue} /> is a stream. Its page shows how far each consumer group has read.
-              </p>
-            ) : (
-              <StateTabs {...found} {...view} />
-            )}
-            {args ? <SearchResults {...found} {...view} args={args} /> : <JobList {...found} {...view} />}
-          </>
-        )}
+        {(found) =>
+          conflicts ? (
+            <p class="warning" role="alert">
+              A search by arguments cannot use the fields under More filters. Clear either Arguments or those fields.
+            </p>
+          ) : (
+            <>
+              {queue && found.isStream ? (
+                <p class="muted">
+                  <QueueLink queue={queue} /> is a stream. Its page shows how far each consumer group has read.
+                </p>
+              ) : (
+                <StateTabs {...found} {...view} />
+              )}
+              {args ? <SearchResults {...found} {...view} args={args} /> : <JobList {...found} {...view} />}
+            </>
+          )
+        }
       </Loaded>
       {queue ? (
         scope.data?.isStream === false && <JobsByTask queue={queue} />
