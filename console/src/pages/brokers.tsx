@@ -1,7 +1,7 @@
 import { useRole } from '../lib/api';
 import { bytes, count, mebibytes, percent, perSecond, plural, seconds, time } from '../lib/format';
 import { bucketTimes, bucketValues, useHistory, type History } from '../lib/history';
-import { usePoll } from '../lib/poll';
+import { usePoll, type Resource } from '../lib/poll';
 import { Chart } from '../ui/chart';
 import { Badge, Card, Empty, Loaded, Page, Tiles } from '../ui/layout';
 import { numeric, Table, type Column } from '../ui/table';
@@ -18,36 +18,54 @@ type Point = { timestamp: string } & Record<'queenCpuUserPct' | 'queenCpuSysPct'
 
 interface Replica {
   hostname: string;
+  lastSeen: string;
   timeSeries: Point[];
 }
 
-const replicaColumns: Column<Replica>[] = [
+/** Three of the default intervals between the reports of a broker. */
+const SILENCE_MS = 45_000;
+
+type Listed = Replica & { isRunning: boolean; isThis: boolean };
+
+/**
+ * Sorts the running brokers first. A broker without a fixed server_id has a new name after each restart, so those that
+ * have not reported since this one started, at `startedAt`, are mostly its earlier runs.
+ */
+function withStates(replicas: Replica[], startedAt = -Infinity): Listed[] {
+  const seen = ({ lastSeen }: Replica) => Date.parse(lastSeen);
+  const from = Math.max(startedAt, ...replicas.map((replica) => seen(replica) - SILENCE_MS));
+  const running = replicas.filter((replica) => seen(replica) >= from);
+  const others = replicas.filter((replica) => seen(replica) < from).sort((a, b) => seen(b) - seen(a));
+  return [
+    ...running.map((replica) => ({ ...replica, isRunning: true, isThis: running.length === 1 })),
+    ...others.map((replica) => ({ ...replica, isRunning: false, isThis: false })),
+  ];
+}
+
+function replicaState({ isRunning, isThis }: Listed) {
+  if (!isRunning) return <Badge>No longer reporting</Badge>;
+  return <Badge tone="good">{isThis ? 'This broker' : 'Running'}</Badge>;
+}
+
+const replicaColumns: Column<Listed>[] = [
   { title: 'Broker', cell: (row) => row.hostname },
+  { title: 'State', cell: replicaState },
   {
     title: 'Database errors',
     kind: 'number',
     cell: (row) => count(row.timeSeries.reduce((sum, point) => sum + point.dbErrors, 0)),
   },
-  {
-    title: 'Last reported minute',
-    kind: 'number',
-    cell: (row) =>
-      time(
-        row.timeSeries
-          .map((point) => point.timestamp)
-          .sort()
-          .at(-1),
-      ),
-  },
+  { title: 'Last report', kind: 'number', cell: (row) => time(row.lastSeen) },
 ];
 
-function Cluster() {
+function Cluster({ process }: { process: Resource<Process> }) {
+  const report = useHistory<History & { replicas: Replica[] }>('system-metrics', 1);
+  // The browser's clock may differ from the broker's, which ends the range of the report.
+  const skew = Date.parse(report.data?.timeRange.to ?? '') - (report.at ?? 0);
+  const startedAt = process.data && (process.at ?? 0) + skew - process.data.uptime * 1000;
   return (
     <Card title="Brokers on this database" note="Last hour">
-      <Loaded
-        from={useHistory<History & { replicas: Replica[] }>('system-metrics', 1)}
-        forbidden="Your token cannot read the metrics of the brokers."
-      >
+      <Loaded from={report} forbidden="Your token cannot read the metrics of the brokers.">
         {(history) => {
           const times = bucketTimes(history);
           const lines = (value: (point: Point) => number) =>
@@ -67,7 +85,11 @@ function Cluster() {
                   <Chart title="Memory" times={times} format={mebibytes} series={lines((point) => point.queenRssMb)} />
                 </div>
               )}
-              <Table rows={history.replicas} columns={replicaColumns} empty="No broker has recorded its metrics yet." />
+              <Table
+                rows={withStates(history.replicas, startedAt)}
+                columns={replicaColumns}
+                empty="No broker has recorded its metrics yet."
+              />
             </>
           );
         }}
@@ -130,9 +152,10 @@ function Mesh() {
 
 export function Brokers() {
   const admin = useRole('admin');
+  const process = usePoll<Process>('metrics');
   return (
     <Page title="Brokers" note={`Connected to ${location.host}`}>
-      <Loaded from={usePoll<Process>('metrics')} forbidden="The proxy or your token withholds this broker's metrics.">
+      <Loaded from={process} forbidden="The proxy or your token withholds this broker's metrics.">
         {({ uptime, requests, database, memory }) => (
           <Tiles
             items={{
@@ -145,7 +168,7 @@ export function Brokers() {
           />
         )}
       </Loaded>
-      <Cluster />
+      <Cluster process={process} />
       {admin ? (
         <>
           <Mesh />

@@ -3,19 +3,19 @@ import { usePoll } from '../lib/poll';
 import { href } from '../lib/router';
 import { STATUSES } from '../lib/states';
 import { v1 } from '../lib/url';
-import { Badge, Card, Loaded, Page, Tiles } from '../ui/layout';
+import { Badge, Card, Empty, Loaded, Page, Tiles } from '../ui/layout';
 import { describeAge, type SearchResult } from '../ui/search-table';
 import { Table } from '../ui/table';
 import { useUrgentConditions } from './conditions';
 import { groupColumns, type GroupRow } from './groups';
 import { Health } from './health';
 import { NeedsAction } from './needs-action';
-import { PushMessage } from './queue-actions';
+import { CreateQueue, PushMessage } from './queue-actions';
 import type { QueueRow } from './queues';
 import { SuspendedJobs } from './suspended';
 import { useReport } from './tasks';
 import { Traffic } from './traffic';
-import type { WorkerList } from './workers';
+import { useWorkers } from './workers';
 
 interface Totals {
   queues: number;
@@ -24,13 +24,22 @@ interface Totals {
 }
 
 function WorkerCount() {
-  const counts = usePoll<WorkerList>(v1`workers?limit=1`).data?.counts;
+  const counts = useWorkers({ limit: 1 }).data?.counts;
   return (
     <a href={href('workers')}>
       {count(counts?.live)} {!!counts?.lost && <Badge tone="bad">{count(counts.lost)} lost</Badge>}
     </a>
   );
 }
+
+const FirstStep = () => (
+  <Card title="Get started" actions={<CreateQueue />}>
+    <Empty>
+      There are no queues yet. Start a worker that connects to <code>{location.href.replace(/\/?#.*|\/$/, '')}</code>,
+      or create a queue and push a message to it.
+    </Empty>
+  </Card>
+);
 
 const backlogColumns = groupColumns.map((column) =>
   column.title === 'Group' ? { ...column, neededFor: ({ name }: GroupRow) => name !== QUEUE_MODE } : column,
@@ -60,6 +69,7 @@ export function Overview() {
           />
         )}
       </Loaded>
+      {totals.data?.queues === 0 && <FirstStep />}
       <NeedsAction report={urgent} />
       <SuspendedJobs waits={suspended} limit={8} />
       <Traffic />

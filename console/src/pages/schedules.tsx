@@ -133,7 +133,15 @@ export function Schedules() {
         <Loaded from={list}>
           {({ total, schedules }) => (
             <>
-              <Table rows={schedules} columns={columns} empty="There are no schedules." />
+              <Table
+                rows={schedules}
+                columns={columns}
+                empty={
+                  queue || search
+                    ? 'No schedule matches. Change or clear the filter.'
+                    : 'There are no schedules. Declare one in a worker’s code, or schedule a repeating timer under Timers.'
+                }
+              />
               <OffsetPager offset={offset} total={total} onChange={(to) => setParams({ offset: to })} />
             </>
           )}

@@ -1,8 +1,10 @@
 // The workers that report to the brokers, with what they are running.
+import { request } from '../lib/api';
 import { count, NONE, since, time } from '../lib/format';
 import { usePoll } from '../lib/poll';
+import { replacedIds } from '../lib/replacements';
 import { href, setParams, useParams } from '../lib/router';
-import { query, v1 } from '../lib/url';
+import { query, v1, type Params } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { Field, Filters } from '../ui/form';
 import { Badge, Card, Facts, JobLink, Loaded, Page, QueueLink, TaskLink, Tiles } from '../ui/layout';
@@ -13,6 +15,7 @@ const STATES = {
   live: { label: 'Live', tone: 'good' },
   lost: { label: 'Lost', tone: 'bad' },
   stopped: { label: 'Stopped', tone: undefined },
+  replaced: { label: 'Replaced', tone: undefined },
 } as const;
 
 export interface WorkerName {
@@ -50,11 +53,32 @@ interface Worker extends WorkerName {
   jobs?: RunningJob[];
 }
 
-export interface WorkerList {
+interface WorkerList {
   total: number;
   counts: Record<WorkerName['state'], number>;
   workers: Worker[];
 }
+
+const MAX_WORKERS = 1000; // the broker's limit
+
+/** Lists workers, and tells the replaced ones from the other lost ones. The broker reports both as lost. */
+async function loadWorkers(url: string, init: RequestInit): Promise<WorkerList> {
+  const list = JSON.parse(await request(url, init)) as WorkerList;
+  const { lost } = list.counts;
+  let all = list.workers;
+  if (lost > 0 && all.length < list.total) {
+    const queue = new URLSearchParams(url.split('?')[1]).get('queue');
+    all = (JSON.parse(await request(v1`workers` + query({ queue, limit: MAX_WORKERS }), init)) as WorkerList).workers;
+  }
+  const replaced = replacedIds(all);
+  return {
+    total: list.total,
+    counts: { ...list.counts, lost: Math.max(lost - replaced.size, 0), replaced: replaced.size },
+    workers: list.workers.map((worker) => (replaced.has(worker.id) ? { ...worker, state: 'replaced' } : worker)),
+  };
+}
+
+export const useWorkers = (params: Params) => usePoll<WorkerList>(v1`workers` + query(params), { load: loadWorkers });
 
 const address = ({ id, host, pid }: WorkerName) => (host ? `${host}${pid ? `, pid ${pid}` : ''}` : id);
 
@@ -167,16 +191,26 @@ const columns: Column<Worker>[] = [
 export function Workers() {
   const { queue, offset: first } = useParams();
   const offset = Number(first) || 0;
-  const list = usePoll<WorkerList>(v1`workers` + query({ queue, offset, limit: PAGE_SIZE }));
+  const list = useWorkers({ queue, offset, limit: PAGE_SIZE });
   return (
-    <Page title="Workers" note="A worker that has not reported for 25 seconds is lost.">
+    <Page
+      title="Workers"
+      note="A worker that has not reported for 25 seconds is lost, until a new worker of its App replaces it."
+    >
       <Filters>
         <Field label="Queue" name="queue" defaultValue={queue} />
       </Filters>
       <Loaded from={list}>
         {({ total, counts, workers }) => (
           <>
-            <Tiles items={{ Live: count(counts.live), Lost: count(counts.lost), Stopped: count(counts.stopped) }} />
+            <Tiles
+              items={{
+                Live: count(counts.live),
+                Lost: count(counts.lost),
+                ...(counts.replaced > 0 && { Replaced: count(counts.replaced) }),
+                Stopped: count(counts.stopped),
+              }}
+            />
             <Card title="Workers" note="On all brokers, lost ones first">
               <Table rows={workers} columns={columns} empty="No worker has reported. Other consumers are below." />
               <OffsetPager offset={offset} total={total} onChange={(to) => setParams({ offset: to })} />

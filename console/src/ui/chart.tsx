@@ -8,6 +8,7 @@ export const PALETTE = { green: '#1fa67a', red: '#e0434f', purple: '#8f63d9', gr
 const COLORS = ['#4f74f0', '#e08a1e', PALETTE.green, '#d6558f', PALETTE.purple, '#2aa5c4'];
 const AXIS = { stroke: '#7b8497', font: '11px Arial, sans-serif', gap: 8, ticks: { show: false } };
 const HEIGHT = 160;
+const MIN_AXIS_WIDTH = 58;
 const MIN_SPAN_SECONDS = 60;
 
 interface Props {
@@ -31,6 +32,15 @@ function timeLabel(at: number, step: number) {
 function isolatedPoints(plot: uPlot, line: number) {
   const values = plot.data[line] ?? [];
   return [...values.keys()].filter((i) => values[i] != null && values[i - 1] == null && values[i + 1] == null);
+}
+
+const ruler = document.createElement('canvas').getContext('2d');
+
+/** The room for the longest label. uPlot first asks without labels. */
+function axisWidth(labels: string[] | null) {
+  if (!ruler || !labels) return MIN_AXIS_WIDTH;
+  ruler.font = AXIS.font;
+  return Math.max(MIN_AXIS_WIDTH, ...labels.map((label) => Math.ceil(ruler.measureText(label).width) + AXIS.gap + 4));
 }
 
 function options(strokes: string[], format: Props['format'], width: number): uPlot.Options {
@@ -64,7 +74,7 @@ function options(strokes: string[], format: Props['format'], width: number): uPl
       },
       {
         ...AXIS,
-        size: 58,
+        size: (_plot, labels) => axisWidth(labels),
         grid: { stroke: '#7b849726', width: 1 },
         splits: () => valueTicks,
         values: (_plot, ticks) => ticks.map(format),
@@ -85,6 +95,19 @@ function options(strokes: string[], format: Props['format'], width: number): uPl
 /** Leaves out a further line that is zero throughout. A red one would suggest failures where there are none. */
 const drawn = (values: (number | null)[], line: number) =>
   line === 0 || values.some(Boolean) ? values : values.map(() => null);
+
+/** The newest points are empty until the brokers have recorded them. An older value is shown with its time. */
+function Latest({ times, values, format }: Pick<Props, 'times' | 'format'> & { values: (number | null)[] }) {
+  const index = values.map((value) => value !== null).lastIndexOf(true);
+  const [first = 0, second = 0] = times;
+  const at = index < values.length - 2 ? times[index] : undefined;
+  return (
+    <>
+      <b>{format(values[index])}</b>
+      {at !== undefined && <small> at {timeLabel(at, Date.now() / 1000 - at > 86400 ? 86400 : second - first)}</small>}
+    </>
+  );
+}
 
 /** A time series chart. The legend shows the values under the pointer, or else the latest ones. */
 export function Chart({ title, times, series, colors, format }: Props) {
@@ -122,7 +145,12 @@ export function Chart({ title, times, series, colors, format }: Props) {
         {Object.entries(series).map(([label, values], index) => (
           <li>
             <i style={{ background: strokes[index] }} />
-            {label} <b>{format(pointed === null ? (values.at(-1) ?? values.at(-2)) : values[pointed])}</b>
+            {label}{' '}
+            {pointed === null ? (
+              <Latest times={times} values={values} format={format} />
+            ) : (
+              <b>{format(values[pointed])}</b>
+            )}
           </li>
         ))}
       </ul>
