@@ -1,7 +1,7 @@
 import { render, type ComponentType } from 'preact';
-import { useErrorBoundary } from 'preact/hooks';
-import { session, signIn, type ApiError, type Identity } from './lib/api';
-import { interval, refresh } from './lib/poll';
+import { useEffect, useErrorBoundary } from 'preact/hooks';
+import { isTransient, session, signIn, type ApiError, type Identity } from './lib/api';
+import { interval, refresh, RETRY_MS } from './lib/poll';
 import { href, route } from './lib/router';
 import { useStore } from './lib/store';
 import { Brokers } from './pages/brokers';
@@ -22,6 +22,7 @@ import { Traces } from './pages/traces';
 import { Workers } from './pages/workers';
 import { Overlays } from './ui/dialog';
 import { isolateRightToLeftText } from './ui/direction';
+import { keepFocus, SkipLink } from './ui/focus';
 import { Field, submitted } from './ui/form';
 import { Page } from './ui/layout';
 
@@ -92,6 +93,11 @@ function Sidebar({ current, identity }: { current?: string; identity: Identity }
 
 function SignIn({ problem }: { problem: ApiError }) {
   const needsToken = problem.status >= 400 && problem.status < 500;
+  useEffect(() => {
+    if (needsToken || !isTransient(problem)) return undefined;
+    const timer = setTimeout(() => void signIn(), RETRY_MS);
+    return () => clearTimeout(timer);
+  }, [needsToken, problem]);
   return (
     <form class="card sign-in" onSubmit={submitted(({ token }) => signIn(token))}>
       <Brand />
@@ -125,6 +131,7 @@ function App() {
   if (!identity) return problem && <SignIn problem={problem} />;
   return (
     <>
+      <SkipLink />
       <Sidebar current={page?.parent ?? name} identity={identity} />
       <Content key={name} View={page?.View} />
       <Overlays />
@@ -133,5 +140,6 @@ function App() {
 }
 
 isolateRightToLeftText();
+keepFocus();
 render(<App />, document.body);
 void signIn();
