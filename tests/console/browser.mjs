@@ -76,8 +76,11 @@ export class Tab {
   async act(name, fields = {}, within = this.page) {
     await this.dialog.waitFor({ state: 'detached' });
     await this.button(name, within).click();
+    await this.dialog.waitFor();
     for (const [label, value] of Object.entries(fields)) {
-      const field = this.dialog.getByLabel(label);
+      // The whole label of one field may be a part of another's.
+      const exact = (await this.dialog.getByLabel(label, { exact: true }).count()) > 0;
+      const field = this.dialog.getByLabel(label, { exact });
       if (typeof value === 'object') await field.selectOption(value);
       else await (value === true ? field.check() : field.fill(value));
     }

@@ -103,7 +103,7 @@ describe('the console', () => {
 
   it('pushes a payload exactly, and keeps the form after an error', async () => {
     await tab.open('messages', { queue: 'exact' });
-    await tab.act('Push message', { 'Transaction id': 'big', Payload: '{' });
+    await tab.act('Push message', { 'Transaction id': 'big', Payload: '{', 'Create a missing': true });
     await tab.sees(/not valid JSON/);
     await tab.dialog.getByLabel('Payload').fill('{"id":12345678901234567891}');
     await tab.button('Push message', tab.dialog).click();
@@ -142,7 +142,7 @@ describe('the console', () => {
     await tab.follow('readers');
     await tab.act('Seek all partitions', { 'The beginning': true });
     await tab.sees('3', tab.tile('Waiting'));
-    await tab.act('Seek', { 'The end': true });
+    await tab.act('Seek', { 'The end': true, 'to confirm': 'history' });
     await tab.sees('0', tab.tile('Waiting'));
     await tab.act('Seek', { 'A point in time': true, 'Local time': '2001-01-01T00:00' });
     await tab.sees('3', tab.tile('Waiting'));
@@ -175,7 +175,13 @@ describe('the console', () => {
 
   it('schedules, shows and deletes a timer', async () => {
     await tab.open('timers');
-    await tab.act('Schedule timer', { Queue: 'later', Key: MARKUP, Delay: '86400', Payload: '"żółw"' });
+    await tab.act('Schedule timer', {
+      Queue: 'later',
+      Key: MARKUP,
+      Delay: '86400',
+      Payload: '"żółw"',
+      'Create a missing': true,
+    });
     await tab.follow('later');
     await tab.button('View', tab.row(MARKUP)).click();
     await tab.sees('"żółw"');
@@ -255,6 +261,7 @@ describe('the console', () => {
     await tab.open('timers', { queue: 'reports' });
     await tab.act('Schedule timer', {
       Key: 'monthly',
+      'Create a missing': true,
       'by cron': '0 9 1 * *',
       'Time zone': 'Europe/Rome',
       Headers: '{"a":1}',

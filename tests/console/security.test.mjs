@@ -123,7 +123,7 @@ describe('browser security', () => {
     });
     const tab = new Tab(page, `${named(proxy, 'proxy.test')}/queen`);
     await tab.open('messages');
-    await tab.act('Push message', { Queue: 'proxied', Payload: '1' });
+    await tab.act('Push message', { Queue: 'proxied', Payload: '1', 'Create a missing': true });
     await tab.sees('Pushed to proxied at offset 0.');
   });
 
@@ -156,6 +156,9 @@ describe('browser security', () => {
     assert.ok(await tab.button('Push message').isDisabled());
     assert.ok(await tab.button('Find job').isEnabled());
     await tab.sees('No message is retrying or dead.');
+    for (const name of ['Pause', 'Purge', 'Delete queue']) assert.ok(await tab.button(name).isDisabled(), name);
+    await tab.select('Settings');
+    assert.ok(await tab.button('Change options').isDisabled());
     await tab.button('Sign out').click();
     await signIn({ role: 'read-write' });
     await tab.act('Push message', { Payload: '2' });
