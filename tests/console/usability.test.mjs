@@ -1,15 +1,18 @@
 // The pages agree with themselves, recover from failures, and work with a keyboard and on a phone.
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { Broker } from '../support/broker.mjs';
 import { eventually } from '../support/eventually.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { Api, HOUR_MS, range } from './support.mjs';
 
+const config = (name) => `{server_id: ${name}, analytics: {interval: 200ms}}`;
+
 describe('reading the console', () => {
   let api, browser, page, tab;
   before(async () => {
-    api = new Api(await Broker.start({ config: 'analytics: {interval: 200ms}' }));
+    api = new Api(await Broker.start({ config: config('before') }));
     browser = await launch();
     page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
     await rejectGarbage(page);
@@ -94,13 +97,15 @@ describe('reading the console', () => {
   });
 
   it('tells the current broker from its earlier run', async () => {
+    writeFileSync(api.broker.file, config('after'));
     await api.broker.restart();
     await tab.open('brokers');
+    await tab.sees('before');
     await eventually(async () => {
       await tab.button('Refresh').click();
-      await tab.row('No longer reporting').or(tab.row('This broker')).or(tab.row('Running')).first().waitFor();
-      return (await tab.row('This broker').count()) === 1 && (await tab.row('No longer reporting').count()) > 0;
+      return (await tab.row('after').getByText('This broker').count()) === 1;
     });
+    await tab.sees('No longer reporting', tab.row('before'));
   });
 
   it('keeps the focus when a list is paged, sorted or filtered', async () => {
