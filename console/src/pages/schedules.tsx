@@ -139,7 +139,7 @@ export function Schedules() {
                 empty={
                   queue || search
                     ? 'No schedule matches. Change or clear the filter.'
-                    : 'There are no schedules. Declare one in a worker’s code, or schedule a repeating timer under Timers.'
+                    : 'There are no schedules. Declare one in a worker’s code, or add a repeating timer.'
                 }
               />
               <OffsetPager offset={offset} total={total} onChange={(to) => setParams({ offset: to })} />
