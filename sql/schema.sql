@@ -1289,6 +1289,11 @@ CREATE TABLE jobs (
     output_from bigint,                         -- The offset of the last value of the earlier runs
     output_kept bigint,                         -- The bytes of the stored values of the earlier runs
     last_waits text[],                          -- The waits of its last suspension, in their order, if that leaves messages to the worker. It outlasts the wake
+    history jsonb,                              -- Its rare events; see functions/jobs/history.sql
+    attempt_at timestamp with time zone,        -- The start of an attempt that has outlasted its lease, or has ended the job
+    payload bytea,                              -- That of its timer, if it was cancelled while it had no message
+    payload_encrypted boolean,
+    payload_zstd boolean,
     CHECK (((("offset" IS NULL) <> (timer_key IS NULL)) AND (outcome = ANY (ARRAY['completed'::text, 'dead'::text, 'cancelled'::text, 'removed'::text])))) NOT VALID,
     UNIQUE (queue_id, job_id)
 ) WITH (fillfactor=42);
@@ -2096,6 +2101,7 @@ CREATE TABLE suspended_stats (
     oldest_at timestamp with time zone NOT NULL,
     overdue bigint,
     failing_since timestamp with time zone,
+    unlisted_since timestamp with time zone,    -- No worker has listed the task since then
     FOREIGN KEY (queue_id) REFERENCES queues(id) ON DELETE CASCADE,
     PRIMARY KEY (queue_id, task, kind, waits_for)
 ) WITH (fillfactor=50,

@@ -189,6 +189,7 @@ cases:
 
   # Jobs
   - {request: GET /api/v1/jobs/small/j, before: [*jobs, *job], after: [*drop]}
+  - {variant: history, request: 'GET /api/v1/jobs/small/j?withHistory=true', before: [*jobs, *job], after: [*drop]}
   - {request: DELETE /api/v1/jobs/small/j, before: [*jobs, *job], after: [*drop]}
   - request: POST /api/v1/jobs/small/j/retry
     before: [*jobs, 'POST /api/v1/push {"items":[{"queue":"small","jobId":"j","delayMs":86400000,"payload":1}]}']
@@ -418,6 +419,7 @@ cases:
     after: [*leave]
     before: ['recent = GET /api/v1/messages?queue=main&partition=p&limit=1']
     linear: [partitions]
+  - request: POST /api/v1/consumer-groups/g/queues/main/seek-preview {"toEnd":true,"partition":"p"}
   - request: POST /api/v1/consumer-groups/new/queues/main/partitions/p/seek {"toEnd":true}
     after: [*leave]
 

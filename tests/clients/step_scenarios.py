@@ -50,7 +50,7 @@ class Failures(FlowScenario):
         self.assertEqual(flow.result(), ["hotel#2", ["ok", ["flight#2"]]])
         self.assertEqual(flow.effects(), ["hotel", "flight", "undo hotel", "hotel", "flight"])
 
-    def test_only_a_dead_job_can_forget_a_step(self):
+    def test_a_job_that_waits_for_a_signal_cannot_forget_a_step(self):
         flow = self.submit(step("a"), wait("go"))
         flow.suspended("go")
         self.assertEqual(flow.try_call("retry", forget=["a"])["status"], 409)

@@ -1,5 +1,5 @@
 # The web console and the routes behind it, tested from Node against a real broker.
-foreach(step packages source format api pages layout experiment jobs tasks steps log durations entities axis search conditions overview words direction incidents controls guards usability security million manual)
+foreach(step packages source format api pages layout experiment jobs tasks steps log history durations entities axis search conditions overview words direction incidents controls guards usability security million manual)
   add_test(NAME console.${step} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run" "${CMAKE_CURRENT_BINARY_DIR}/work" ${step})
   if(step STREQUAL "packages")
     set(fixture FIXTURES_SETUP)

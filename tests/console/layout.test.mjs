@@ -122,7 +122,7 @@ describe('the pages of a job and a queue', () => {
       await timeline.getByRole('link', { name: `${jobId}-parcel-1` }).waitFor();
       const names = await timeline.locator('td.name > span > span').allTextContents();
       const second = ['Attempt 2', 'charge', 'approval', 'pack', `${jobId}-parcel-0`, `${jobId}-parcel-1`, 'ship'];
-      assert.deepEqual(names, ['In the queue', 'Attempt 1', 'reserve', ...second]);
+      assert.deepEqual(names, ['In the queue', 'Attempt 1', 'reserve', ...second, 'Job']);
       await tab.sees('TimeoutError: the bank did not respond', tab.row('Attempt 1'));
       assert.deepEqual(await timeline.locator('.axis span').allTextContents(), ['0 s', '2 min', '4 min', '6 min']);
       await assertFits('Timeline', `job-${state.toLowerCase()}`);

@@ -1,4 +1,4 @@
-// The stored log of a job, and the attempts that the console derives from it.
+// The stored log of a job, and the unfinished steps that the console derives from it.
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { Broker } from '../support/broker.mjs';
@@ -78,14 +78,14 @@ describe('logs in the console', () => {
     assert.equal(await page.getByText(DROPPED).count(), 0);
   });
 
-  it('lists crashed, resumed and running attempts with their unfinished steps', async () => {
+  it('lists failed and running attempts with their unfinished steps', async () => {
     const first = await start('flows');
     await first.log(STARTED, stepStarted('download'));
     await open('flows');
     await seesAttempt('first', 'Running');
     await seesStep('download', 'Running');
     await api.ack(first, { status: 'failed' });
-    await seesAttempt('first', 'No end logged');
+    await seesAttempt('first', 'Failed');
     await seesStep('download', 'Unfinished');
 
     const second = await take('flows', 'second');
@@ -94,10 +94,9 @@ describe('logs in the console', () => {
     await api.post(path('jobs', 'flows', jobId, 'signals', 'go'), { value: 1 });
     const third = await take('flows', 'third');
     await third.log(STARTED, ...['parse', 'resize', 'upload'].map(stepStarted), stepEnded('resize'));
-    await seesAttempt('third', 'Attempt 2, resumed', 'Running');
+    await seesAttempt('third', 'Attempt 2', 'Running');
     for (const step of ['parse', 'upload']) await seesStep(step, 'Running');
-    await seesAttempt('second', 'Attempt 2', 'Began to wait', '3 ms');
-    await seesAttempt('first', 'Attempt 1', 'No end logged');
+    await seesAttempt('first', 'Attempt 1', 'Failed');
     assert.equal(await tab.row('resize').count(), 0);
   });
 
@@ -106,12 +105,12 @@ describe('logs in the console', () => {
     await first.log(STARTED, ended('failed', 12));
     await api.ack(first, { status: 'dlq' });
     await open('retries');
-    await seesAttempt('first', 'Failed', '12 ms');
+    await seesAttempt('first', 'Failed');
     await tab.act('Retry now');
     const second = await take('retries', 'second');
     await second.log(STARTED, ended('completed', 7));
     await api.ack(second, { status: 'completed' });
-    await seesAttempt('second', 'Attempt 1', 'Completed', '7 ms');
+    await seesAttempt('second', 'Attempt 1 after retry', 'Completed');
     await tab.sees('4 lines');
 
     await (await start('retries')).log({ text: 'another job' });

@@ -11,6 +11,7 @@ ENCRYPTED = {
     "job_children.result": ["child results"],
     "job_output.value": ["job logs", "output values"],
     "job_steps.value": ["progress reports", "saved failures", "signals", "steps"],
+    "jobs.payload": ["cancelled jobs"],
     "jobs.result": ["results"],
     "log_dlq.payload": ["dead letters"],
     "log_segments.blob": ["messages"],
@@ -20,8 +21,9 @@ ENCRYPTED = {
     "notices.payload": ["failure notices"],
 }
 NEVER_ENCRYPTED = ["experiment_gains.subject", "log_segments.hashes", "log_txns.hashes"]
-FLAGS = ["job_children.encrypted", "job_output.encrypted", "job_steps.encrypted", "jobs.result_encrypted",
-         "log_dlq.encrypted", "log_timers.encrypted", "mailboxes.encrypted", "notices.encrypted"]
+FLAGS = ["job_children.encrypted", "job_output.encrypted", "job_steps.encrypted", "jobs.payload_encrypted",
+         "jobs.result_encrypted", "log_dlq.encrypted", "log_timers.encrypted", "mailboxes.encrypted",
+         "notices.encrypted"]
 
 
 def setUpModule() -> None:
@@ -56,6 +58,8 @@ def store_every_kind() -> Queue:
     queue.push("cancelled")
     queue.cancel("cancelled")
     queue.push("later", delayMs=HOUR)
+    queue.push("never", delayMs=HOUR)
+    queue.cancel("never")
     queue.configure(encryptionEnabled=False)  # what is stored stays encrypted
     return queue
 

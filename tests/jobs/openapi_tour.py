@@ -148,6 +148,7 @@ def groups(broker: Broker) -> None:
     broker.get(group)
     eventually(lambda: broker.get("/consumer-groups/lagging", minLagSeconds=0))
     broker.post(group + "/subscription", subscriptionTimestamp="2020-01-01T00:00:00Z")
+    broker.post(f"{group}/queues/{queue}/seek-preview", toEnd=True, partition="Default")
     broker.post(f"{group}/queues/{queue}/seek", toEnd=True)
     broker.post(f"{group}/queues/{queue}/partitions/Default/seek", timestamp="2020-01-01T00:00:00Z")
     broker.native("DELETE", f"{group}/queues/{queue}")

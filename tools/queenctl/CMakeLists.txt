@@ -16,6 +16,7 @@ add_library(queen_ctl STATIC
   freeze_commands.cpp
   help.cpp
   job_commands.cpp
+  job_history.cpp
   job_search.cpp
   many_jobs_commands.cpp
   operator_commands.cpp

@@ -22,6 +22,7 @@ constexpr std::array kSeek{
     Flag{"to-end", "", "Skip all stored messages."},
     Flag{"time", "TIME", "Resume from the first message stored at or after TIME."},
     Flag{"offset", "N", "Resume from this message. It needs --partition."},
+    kYes,
 };
 
 constexpr std::array kGroupDeleteFlags{
@@ -124,6 +125,22 @@ std::string describe_dropped(json::Value deletion) {
            (replays == 0 ? ""
                          : "\nreplayed dead letters among them, which no other group receives: " +
                                std::to_string(replays));
+}
+
+/// Says what a seek will skip and repeat, and asks if that loses messages or runs jobs again.
+Result<void> confirm_seek(Session& session, const std::string& queue_path,
+                          const std::string& body) {
+    const auto preview = ask_quietly(session, "POST", queue_path + "/seek-preview", {}, body);
+    if (!preview) { // a seek may place a group before its first pop, and reports its own errors
+        return preview.error().code == Errc::not_found ? Result<void>() : fail(preview.error());
+    }
+    const json::Value counts = preview->document.root();
+    const auto skipped = counts["skipped"].integer().value_or(0);
+    const auto repeated = counts["repeated"].integer().value_or(0);
+    session.terminal.err << "unfinished messages that this skips: " << skipped
+                         << "\nfinished messages that this repeats: " << repeated << "\n";
+    const bool reruns_jobs = repeated > 0 && counts["taskQueue"].boolean() == true;
+    return skipped > 0 || reruns_jobs ? confirm(session) : Result<void>();
 }
 
 } // namespace
@@ -244,6 +261,13 @@ Result<Exit> seek(Session& session) {
     }
     writer.end_object();
     std::string path = group_path(arguments.words()[0]) + "/queues" + segment(arguments.words()[1]);
+    std::string preview = body;
+    if (arguments.has("partition")) {
+        preview.insert(1, R"("partition":)" + json::quoted(arguments.text("partition")) + ",");
+    }
+    if (const auto confirmed = confirm_seek(session, path, preview); !confirmed) {
+        return fail(confirmed.error());
+    }
     if (arguments.has("partition")) {
         path += "/partitions" + segment(arguments.text("partition"));
     }

@@ -1,5 +1,6 @@
 // Commands for single tracked jobs.
 #include "queenctl/command.hpp"
+#include "queenctl/job_history.hpp"
 #include "queenctl/json_text.hpp"
 #include "queenctl/safeguards.hpp"
 #include "queenctl/selection.hpp"
@@ -20,7 +21,7 @@ constexpr std::array kJobLogOptions{
     Flag{"follow", "", "Show new lines until the job has finished."}};
 
 constexpr std::array kJobRetryOptions{
-    Flag{"forget", "STEPS", "Forget these steps of a dead job first, separated by commas."},
+    Flag{"forget", "STEPS", "Forget these steps of a dead or retrying job, separated by commas."},
     Flag{"children", "", "Retry the dead children of a dead job too."},
     Flag{"restart", "", "Forget all steps, signals and messages of a dead job first."},
     Flag{"force", "", "Retry although a hook has undone the job, or its parent has given it up."},
@@ -33,6 +34,7 @@ Result<std::string> job_path(const Session& session) {
     });
 }
 
+/// The values of the steps, which the history lacks.
 void add_steps(Session& session, TextTable& table) {
     const auto reply = ask_quietly(session, "GET", job_path(session).value_or("") + "/steps");
     if (!reply) {
@@ -58,16 +60,6 @@ void add_steps(Session& session, TextTable& table) {
     }
     for (std::size_t i = 0; i < root["uncertain"].size(); ++i) {
         table.add({"uncertain " + to_plain(root["uncertain"].at(i)), "may have had its effect"});
-    }
-    for (std::size_t i = 0; i < root["pending"].size(); ++i) {
-        const json::Value step = root["pending"].at(i);
-        table.add({to_plain(step["kind"]) + " " + to_plain(step["name"]),
-                   "until " + to_plain(step["deadline"])});
-    }
-    for (std::size_t i = 0; i < root["children"].size(); ++i) {
-        const json::Value step = root["children"].at(i);
-        table.add({"children of " + to_plain(step["name"]),
-                   to_plain(step["finished"]) + " of " + to_plain(step["created"]) + " finished"});
     }
 }
 
@@ -99,10 +91,8 @@ void print_job(Session& session, const Reply& reply) {
     if (job["waitsForPredecessor"].boolean() == true) {
         table.add({"waits for", "an earlier job with this id, its hook, or a child to stop"});
     }
-    for (std::size_t i = 0; i < job["errors"].size(); ++i) {
-        const json::Value error = job["errors"].at(i);
-        table.add({"error of attempt " + to_plain(error["attempt"]),
-                   error_cell(session, error["error"])});
+    if (const json::Value error = job["lastError"]; error.is(json::Kind::string)) {
+        table.add({"lastError", error_cell(session, error)});
     }
     for (const char* name : {"parent", "givenUpBy"}) {
         if (job[name].is(json::Kind::object)) {
@@ -118,6 +108,10 @@ void print_job(Session& session, const Reply& reply) {
         add_steps(session, table);
     }
     table.print(session.terminal.out);
+    if (job["history"].is(json::Kind::object)) {
+        session.terminal.out << "\n";
+        print_history(session, job["history"]);
+    }
 }
 
 Result<Exit> change_job(Session& session, const std::string& method, const std::string& suffix,
@@ -192,7 +186,8 @@ Result<Exit> show_job(Session& session) {
         return fail(path.error());
     }
     const bool wait = session.arguments.has("wait");
-    const Query query = wait ? Query{{"wait", "true"}, {"timeout", "1000"}} : Query();
+    Query query = wait ? Query{{"wait", "true"}, {"timeout", "1000"}} : Query();
+    query.emplace_back("withHistory", "true");
     for (;;) {
         const auto reply = ask_quietly(session, "GET", *path, query);
         if (!reply) {
@@ -298,7 +293,20 @@ Result<Exit> retry_job(Session& session) {
 }
 
 Result<Exit> signal_job(Session& session) {
-    return post_to_job(session, "/signals");
+    const auto sent = post_to_job(session, "/signals");
+    if (sent != Exit::ok) {
+        return sent;
+    }
+    const auto& words = session.arguments.words();
+    // A token that may only send cannot read the job.
+    if (const auto job =
+            ask_quietly(session, "GET", "/api/v1/jobs" + segment(words[0]) + segment(words[1]),
+                        {{"withHistory", "true"}})) {
+        const std::string note =
+            describe_unexpected_signal(job->document.root()["history"], words[2]);
+        session.terminal.err << note << (note.empty() ? "" : "\n");
+    }
+    return Exit::ok;
 }
 
 Result<Exit> send_to_job(Session& session) {

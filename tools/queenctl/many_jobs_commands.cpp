@@ -205,6 +205,18 @@ Result<void> confirm_retry(Session& session, const std::string& path) {
                : Result<void>();
 }
 
+/// Untracked jobs have no row that the other filters could read.
+Result<void> check_filters_of_all(const Arguments& arguments) {
+    for (const char* flag : {"parent", "waits-for", "error-type", "error-place", "error",
+                             "partition", "min-duration-ms", "id-prefix", "from", "to"}) {
+        if (arguments.has("all") && arguments.has(flag)) {
+            return fail(Errc::invalid_argument, "--all cannot be used with --" + std::string(flag) +
+                                                    "; it filters only by --state and --task");
+        }
+    }
+    return {};
+}
+
 std::string queue_path(const Session& session, std::string_view rest) {
     return "/api/v1/resources/queues" + segment(session.arguments.words()[0]) + std::string(rest);
 }
@@ -225,7 +237,8 @@ Result<Exit> jobs(Session& session) {
             << "--cancel applies to tracked jobs; queenctl jobs remove --unfinished also removes "
                "untracked jobs, by --task or --arg\n";
     }
-    if (const Error* error = first_error(words, mode, scope)) {
+    const auto filters = check_filters_of_all(arguments);
+    if (const Error* error = first_error(words, mode, scope, filters)) {
         return fail(*error);
     }
     if (arguments.words()[0] == "list") { // a verb, unless a queue has that name

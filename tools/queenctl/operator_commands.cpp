@@ -200,13 +200,16 @@ Result<Exit> change_schedule(Session& session, const std::string& action, std::s
     const auto& words = session.arguments.words();
     return session.arguments.expect(2, 2, "QUEUE and KEY")
         .and_then([&] {
-            return ask(session, "POST",
-                       "/api/v1/schedules" + segment(words[0]) + "/" + action + segment(words[1]));
-        })
-        .transform([&](const Reply&) {
-            if (!session.json()) {
-                session.terminal.out << done << "\n";
+            const std::string path = "/api/v1/schedules" + segment(words[0]) + "/" + action;
+            auto reply = ask_quietly(session, "POST", path + segment(words[1]));
+            if (!reply && reply.error().code == Errc::not_found) {
+                // The libraries put this before the name that a program gives its schedule.
+                reply = ask_quietly(session, "POST", path + segment("schedule:" + words[1]));
             }
+            return reply;
+        })
+        .transform([&](const Reply& reply) {
+            session.terminal.out << (session.json() ? std::string_view(reply.body) : done) << "\n";
             return Exit::ok;
         });
 }

@@ -1,8 +1,8 @@
 // Reads a job's log as it grows, and keeps its newest lines.
 import { useMemo } from 'preact/hooks';
 import { request } from './api';
-import { extendAttempts, type Attempt } from './log-attempts';
 import type { LogLine } from './log-line';
+import { extendRuns, type Run } from './log-steps';
 import { usePoll } from './poll';
 import { query, v1 } from './url';
 
@@ -14,10 +14,10 @@ export interface Block {
 
 export interface Log {
   blocks: Block[];
-  attempts: Attempt[];
+  runs: Run[];
 }
 
-const EMPTY: Log = { blocks: [], attempts: [] };
+const EMPTY: Log = { blocks: [], runs: [] };
 
 /** A size counts characters, and ROW_SIZE for each row of text. The blocks hold more than the broker's 1 MiB. */
 const ROW_SIZE = 40;
@@ -55,8 +55,8 @@ function extendBlocks(earlier: Block[], lines: LogLine[]): Block[] {
 function extend(log: Log, lines: LogLine[]): Log {
   if (!lines[0]) return log;
   // After a gap, the broker has deleted unread lines, which may have ended any step or attempt.
-  const { blocks, attempts } = lastOffset(log) === lines[0].offset - 1 ? log : EMPTY;
-  return { blocks: extendBlocks(blocks, lines), attempts: extendAttempts(attempts, lines) };
+  const { blocks, runs } = lastOffset(log) === lines[0].offset - 1 ? log : EMPTY;
+  return { blocks: extendBlocks(blocks, lines), runs: extendRuns(runs, lines) };
 }
 
 function createReader() {

@@ -27,9 +27,11 @@ export function FindJob({ queue }: { queue: string }) {
 
 function Retry({ job }: { job: JobDetail }) {
   const { queue, jobId, children, compensation, givenUpBy } = job;
-  const state = job.stepFailures ? 'retrying' : stateOf(job);
+  const isPostponed = job.state === 'waiting' && !!job.runAt;
+  const state = job.stepFailures || isPostponed ? 'retrying' : stateOf(job);
   const undoing =
     compensation === 'compensating' && job.hookState !== 'dead' ? 'A failure hook is undoing its steps' : undefined;
+  const obstacle = job.hasDeadLetter === false ? 'The job has no dead letter, so nothing can run it again' : undoing;
   async function run(values: Values) {
     const forget = Object.entries(values).flatMap(([field, name]) => (field.startsWith('forget') ? [name] : []));
     const flags = ['children', 'restart', 'force'].filter((name) => values[name]);
@@ -43,7 +45,7 @@ function Retry({ job }: { job: JobDetail }) {
   return (
     <Action
       label={state === 'scheduled' ? 'Run now' : 'Retry now'}
-      unavailable={['scheduled', 'retrying', 'dead'].includes(state) ? undoing : `The job is ${state}`}
+      unavailable={['scheduled', 'retrying', 'dead'].includes(state) ? obstacle : `The job is ${state}`}
       run={run}
     >
       <p>
@@ -67,7 +69,7 @@ function Retry({ job }: { job: JobDetail }) {
       {state === 'dead' && !!children?.dead && (
         <Check name="children">Also retry its dead children ({children.dead})</Check>
       )}
-      {state === 'dead' && <StepsToForget job={job} />}
+      {(state === 'dead' || (state === 'retrying' && job.hasSteps)) && <StepsToForget job={job} />}
     </Action>
   );
 }

@@ -46,6 +46,7 @@ export interface JobDetail extends JobStatus {
   compensation?: 'compensating' | 'compensated' | null;
   waitsForPredecessor?: boolean;
   staysDead?: boolean;
+  hasDeadLetter?: boolean;
   hookState?: State | null;
   timerKey?: string | null;
   progress?: unknown;

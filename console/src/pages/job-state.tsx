@@ -10,4 +10,12 @@ export function WordBadge({ word: { label, meaning, tone } }: { word: Word }) {
   );
 }
 
-export const StateBadge = ({ job }: { job: HasState }) => <WordBadge word={STATES[stateOf(job)]} />;
+const CANCELLING: Word = {
+  label: 'Cancelling',
+  meaning: 'It was cancelled, but a worker still has it and may complete it.',
+  tone: 'warn',
+};
+
+export function StateBadge({ job }: { job: HasState & { held?: boolean } }) {
+  return <WordBadge word={job.state === 'cancelled' && job.held ? CANCELLING : STATES[stateOf(job)]} />;
+}

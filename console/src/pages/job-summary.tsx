@@ -5,6 +5,7 @@ import type { State } from '../lib/states';
 import { ErrorText } from '../ui/failure';
 import { Facts, JobLink, Json, Preview, QueueLink, TaskLink } from '../ui/layout';
 import { describeChildren } from './children';
+import type { JobWithHistory } from './job-history';
 import type { JobDetail } from './job-model';
 import { StateBadge } from './job-state';
 import { WorkerLink } from './workers';
@@ -19,11 +20,13 @@ function HookState({ queue, state }: { queue: string; state: State }) {
   );
 }
 
-function facts(job: JobDetail) {
+function facts(job: JobWithHistory) {
   const { queue, state, taskName, waitsFor, parent, children, worker, startedAt, finishedAt } = job;
+  const sleeps = job.history.rows.some((row) => row.name === waitsFor && row.state === 'sleeping');
   return {
     State: <StateBadge job={job} />,
-    ...(waitsFor && { 'Waits for': waitsFor, 'Waits until': time(job.runAt) }),
+    ...(sleeps && { 'Sleeps until': time(job.runAt) }),
+    ...(waitsFor && !sleeps && { 'Waits for': waitsFor, 'Waits until': time(job.runAt) }),
     ...(waitsFor === '$continue' && { 'Waits for': 'Its children to stop, before its next run' }),
     ...(job.waitsForPredecessor && { 'Waits for': 'An earlier job with this id, its hook, or a child to stop' }),
     ...(!waitsFor && (state === 'scheduled' || state === 'retrying') && { Due: time(job.runAt) }),
@@ -62,7 +65,7 @@ function Outcome({ job }: { job: JobDetail }) {
   );
 }
 
-export function JobSummary({ job }: { job: JobDetail }) {
+export function JobSummary({ job }: { job: JobWithHistory }) {
   return (
     <section class="card summary" aria-label="Summary">
       <Facts items={facts(job)} />

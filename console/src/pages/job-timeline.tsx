@@ -1,34 +1,33 @@
 // The history of a job: its attempts, steps, waits and children in the order in which they began.
-import { time } from '../lib/format';
-import type { Attempt } from '../lib/log-attempts';
-import type { Resource } from '../lib/poll';
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { plural, time } from '../lib/format';
+import type { Run } from '../lib/log-steps';
 import { Card, Loaded } from '../ui/layout';
-import { startOf, Timeline, type Span } from '../ui/timeline';
-import { attemptSpans } from './attempt-spans';
-import { useChildSpans } from './child-spans';
-import type { JobDetail } from './job-model';
-import type { Listing } from './step-listing';
-import { stepSpans } from './step-spans';
+import { Timeline } from '../ui/timeline';
+import { historySpans } from './history-spans';
+import type { JobPage } from './job-history';
 
-const inOrder = (spans: Span[]) => spans.sort((a, b) => startOf(a) - startOf(b));
-
-interface Props {
-  job: JobDetail;
-  attempts: Attempt[];
-  steps: Resource<Listing>;
-}
-
-export function JobTimeline({ job, attempts, steps }: Props) {
-  const now = job.finishedAt ? Date.parse(job.finishedAt) : Date.now();
-  const fanOut = steps.data?.children.at(-1);
-  const children = inOrder(useChildSpans(job, fanOut, now));
-  const spans = inOrder([...attemptSpans(job, attempts, now), ...(steps.data ? stepSpans(steps.data, job, now) : [])]);
-  const parent = spans.findIndex(({ name, depth }) => depth > 0 && name === fanOut?.name);
-  spans.splice(parent < 0 ? spans.length : parent + 1, 0, ...children);
+export function JobTimeline({ job, runs }: { job: JobPage; runs: Run[] }) {
+  const { createdAt, history, listing } = job;
+  const spans = historySpans(job, runs);
+  const frame = useRef<HTMLDivElement>(null);
+  const followsEnd = useRef(true);
+  // The last rows say what the job is doing, so they stay in view unless the reader has scrolled up.
+  useLayoutEffect(() => {
+    const box = frame.current?.querySelector('.scroll');
+    if (box && followsEnd.current) box.scrollTop = box.scrollHeight;
+  }, [spans.length]);
+  function onScroll({ target }: Event) {
+    const { scrollHeight, scrollTop, clientHeight } = target as HTMLElement;
+    followsEnd.current = scrollHeight - scrollTop - clientHeight < 2;
+  }
+  const missing = history.omitted > 0 ? `. No longer stored: ${plural(history.omitted, 'earlier event')}` : '';
   return (
-    <Card title="Timeline" note={spans[0] && `From ${time(new Date(startOf(spans[0])).toJSON())}`}>
-      {steps.error && <Loaded from={steps}>{() => null}</Loaded>}
-      <Timeline spans={spans} />
+    <Card title="Timeline" note={`From ${time(createdAt)}${missing}`}>
+      {listing.error && <Loaded from={listing}>{() => null}</Loaded>}
+      <div ref={frame} onScrollCapture={onScroll}>
+        <Timeline spans={spans} />
+      </div>
     </Card>
   );
 }

@@ -10,18 +10,33 @@ import { Card, Empty, Facts, Headers, Json, Loaded, MessageLink, Page } from '..
 import { Tabs } from '../ui/tabs';
 import { Children } from './children';
 import { JobActions } from './job-actions';
+import { useJobPage, type JobPage } from './job-history';
 import { JobLog } from './job-log';
 import { argumentsOf, type JobDetail } from './job-model';
 import { JobSummary } from './job-summary';
 import { JobTimeline } from './job-timeline';
 import { BROWSING } from './messages';
-import { useSteps } from './step-listing';
 import { TimerPayload, type TimerContent } from './timers';
 
 /** The payload is in the job's message, or in its timer while the job waits for a time. */
 function payloadUrl({ queue, partitionId, transactionId, offset, timerKey }: JobDetail) {
   if (partitionId && transactionId) return v1`messages/${partitionId}/${transactionId}` + query({ offset });
   return timerKey ? v1`timers/${queue}/${timerKey}` : null;
+}
+
+/** A job that was cancelled while it waited for a time has neither a message nor a timer, and keeps its payload. */
+function KeptArguments({ job: { queue, jobId } }: { job: JobDetail }) {
+  const url = v1`jobs/${queue}/${jobId}` + query({ withData: 'true' });
+  const kept = usePoll<{ data?: unknown }>(url, { parse: parseExact, atLeast: Infinity });
+  return (
+    <Card title="Arguments">
+      <Loaded from={kept}>
+        {(job) =>
+          'data' in job ? <Json value={argumentsOf(job.data)} /> : <Empty>The arguments are no longer stored.</Empty>
+        }
+      </Loaded>
+    </Card>
+  );
 }
 
 function Arguments({ job }: { job: JobDetail }) {
@@ -71,20 +86,24 @@ function Properties({ job }: { job: JobDetail }) {
   );
 }
 
-function Sections({ job }: { job: JobDetail }) {
+function Sections({ job }: { job: JobPage }) {
   const log = useLog(job.queue, job.jobId, !!job.hasOutput);
-  const steps = useSteps(job.hasSteps ? job : null, 10_000);
-  const children = steps.data?.children.map((fanOut) => <Children key={fanOut.name} parent={job} fanOut={fanOut} />);
+  const children = job.history.rows.flatMap(({ name, children: counts }) => {
+    if (!counts) return [];
+    const { total = 0, unfinished = 0 } = counts;
+    return <Children key={name} parent={job} fanOut={{ name, created: total, finished: total - unfinished }} />;
+  });
+  const payload = job.state === 'cancelled' && job.timerKey ? <KeptArguments job={job} /> : <Arguments job={job} />;
   return (
     <>
       <JobSummary job={job} />
-      <JobTimeline job={job} attempts={log.data?.attempts ?? []} steps={steps} />
+      <JobTimeline job={job} runs={log.data?.runs ?? []} />
       <Tabs
         initial={job.hasOutput ? 'log' : 'arguments'}
         tabs={[
           { name: 'log', label: 'Log', content: <JobLog log={job.hasOutput ? log : undefined} /> },
-          { name: 'arguments', label: 'Arguments', content: <Arguments job={job} /> },
-          { name: 'children', label: 'Children', content: children, hidden: !children?.length },
+          { name: 'arguments', label: 'Arguments', content: payload },
+          { name: 'children', label: 'Children', content: children, hidden: children.length === 0 },
           { name: 'properties', label: 'Properties', content: <Properties job={job} /> },
         ]}
       />
@@ -94,7 +113,7 @@ function Sections({ job }: { job: JobDetail }) {
 
 export function Job() {
   const { queue = '', jobId = '' } = useParams();
-  const detail = usePoll<JobDetail>(v1`jobs/${queue}/${jobId}`, { parse: parseExact });
+  const detail = useJobPage({ queue, jobId });
   return (
     <Page title={jobId} note="Job" actions={detail.data && <JobActions job={detail.data} />}>
       {/* The time of creation tells apart the jobs that have had the same id. */}

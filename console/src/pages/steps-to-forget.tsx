@@ -1,4 +1,4 @@
-// The choice of steps to forget, in the dialog that retries a dead job.
+// The choice of steps to forget, in the dialog that retries a job.
 import { Check } from '../ui/form';
 import { Loaded } from '../ui/layout';
 import type { JobName } from './job-model';

@@ -17,21 +17,16 @@ export interface Span {
   tone?: Tone;
   /** In milliseconds since the epoch. A span whose start is not stored is a point at its end. */
   start?: number;
-  /** The earliest time at which a span without a start can have begun. A dotted line leads from there to its point. */
-  after?: number;
-  end: number;
-  /** It has not ended, or its end is not stored. `end` is then the last time at which it may have lasted. */
+  /** Without it, the span has no stored time and no bar. */
+  end?: number;
+  /** It has not ended, or its end is not stored. `end` is then the last time at which it is known to have lasted. */
   open?: boolean;
-  /** Its end is not stored, so its duration is unknown. */
-  cutOff?: boolean;
   /** The job was waiting, and not working. */
   idle?: boolean;
   summary?: ComponentChildren;
   /** The whole value or error, for the dialog. Without it, the dialog repeats the summary, which its cell may cut off. */
   details?: ComponentChildren;
 }
-
-export const startOf = ({ start, after, end }: Span) => start ?? after ?? end;
 
 const timeOf = (at?: number) => time(at === undefined ? null : new Date(at).toJSON());
 
@@ -54,8 +49,9 @@ function View({ name, note, start, end, open, summary, details }: Span) {
 }
 
 export function Timeline({ spans }: { spans: Span[] }) {
-  const first = Math.min(...spans.map(startOf));
-  const length = Math.max(...spans.map(({ end }) => end - first), 1);
+  const times = spans.flatMap(({ start, end }) => [start ?? [], end ?? []].flat());
+  const first = Math.min(...times);
+  const length = Math.max(Math.max(...times) - first, 1);
   const share = (ms: number) => `${(100 * Math.max(ms, 0)) / length}%`;
   const ticks = axisTicks(duration, length).filter((tick) => tick <= length);
 
@@ -66,15 +62,16 @@ export function Timeline({ spans }: { spans: Span[] }) {
       ))}
     </div>
   );
-  function bar(span: Span) {
-    const { tone, start, end, open, idle } = span;
+  function bar({ tone, start, end, open, idle }: Span) {
     const shape = start === undefined ? 'point' : idle ? 'idle' : '';
     return (
       <div class="track" style={{ backgroundSize: `${share(ticks[1] ?? length)} 100%` }}>
-        <i
-          class={`${tone ?? ''} ${shape} ${open ? 'open' : ''}`}
-          style={{ left: `min(${share(startOf(span) - first)}, 100% - 4px)`, width: share(end - startOf(span)) }}
-        />
+        {end !== undefined && (
+          <i
+            class={`${tone ?? ''} ${shape} ${open ? 'open' : ''}`}
+            style={{ left: `min(${share((start ?? end) - first)}, 100% - 4px)`, width: share(end - (start ?? end)) }}
+          />
+        )}
       </div>
     );
   }
@@ -84,7 +81,7 @@ export function Timeline({ spans }: { spans: Span[] }) {
     {
       title: 'Duration',
       kind: 'number',
-      cell: ({ start, end, cutOff }) => duration(start === undefined || cutOff ? null : Math.max(end - start, 0)),
+      cell: ({ start, end }) => duration(start === undefined || end === undefined ? null : Math.max(end - start, 0)),
     },
     { title: axis, kind: 'bar', cell: bar },
     { title: 'Details', kind: 'fill', cell: ({ summary }) => summary, neededFor: ({ summary }) => !!summary },

@@ -46,6 +46,10 @@ select r ->> 'error', (r ->> 'partitionsUpdated')::int8, (r ->> 'partitionId')::
        (r ->> 'waits')::boolean, (r ->> 'targetOffset')::int8, r ? 'endOffset'
 from queen.log_seek_partition_v1($1, $2, $3, $4, $5, $6, $7) r)sql" QUEEN_REPLICATED};
 
+const Query<Json(Tenant, Text queue, Name partition, Text group, std::optional<WallTime>,
+                 std::optional<std::int64_t> offset)>
+    kPreviewSeek{"preview_seek", "select queen.preview_seek_v1($1, $2, $3, $4, $5, $6)", kRead};
+
 const Query<DeletedGroup(Text group, bool subscriptions, Tenant, Name queue)> kDeleteGroup{
     "delete_group", R"sql(
 select (r ->> 'deletedPartitions')::int8, (r ->> 'metadataDeleted')::boolean,
@@ -87,6 +91,11 @@ Task<Result<MovedCursors>> seek_group(Engine& engine, std::string_view tenant, c
                             .partition_id = result.partition_id,
                             .delayed = result.delayed.value_or(false)});
     co_return MovedCursors{result.moved.value_or(0), result.offset};
+}
+
+Task<Report> preview_seek(Engine& engine, std::string_view tenant, const Seek& seek) {
+    return engine.database.run(
+        kPreviewSeek(tenant, seek.queue, seek.partition, seek.group, seek.to, seek.offset));
 }
 
 Task<Result<DeletedGroup>> delete_group(Engine& engine, std::string_view tenant,

@@ -49,6 +49,10 @@ Task<Report> group_detail(Engine& engine, std::string_view tenant, std::string_v
 /// @errors not_found: the queue, partition or group; invalid_argument: an offset beyond the end
 Task<Result<MovedCursors>> seek_group(Engine& engine, std::string_view tenant, const Seek& seek);
 
+/// Counts the messages that a seek would skip and repeat. There is no report for an unknown queue,
+/// partition or group.
+Task<Report> preview_seek(Engine& engine, std::string_view tenant, const Seek& seek);
+
 /// Deletes a group's cursors and, if requested, its subscriptions.
 /// @param queue nullopt for all queues
 Task<Result<DeletedGroup>> delete_group(Engine& engine, std::string_view tenant,

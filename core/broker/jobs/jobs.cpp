@@ -41,6 +41,10 @@ struct RetriedJob {
     FreedPartition partition;
     Uuid dead_letter;
 };
+struct MendedJob {
+    std::optional<std::string> obstacle, unknown_step;
+    FreedPartition partition;
+};
 struct RescheduledJob {
     std::optional<std::string> obstacle;
     std::int64_t due_in_ms;
@@ -48,9 +52,10 @@ struct RescheduledJob {
 };
 
 const Query<std::optional<JobRow>(Tenant, Text queue, Text id, bool polls, bool with_payload,
-                                  StagedId)>
+                                  StagedId, bool with_history, bool sees_any_queue)>
     kReadJob{"job_read",
-             "select * from queen.job_v2($1, $2, $3, $4) j left join queen.job_payload_v1("
+             "select * from queen.job_v2($1, $2, $3, $4, $7, $8) j "
+             "left join queen.job_payload_v1("
              "$1, $2, case when $5 and (j.finished or not $4) then j.job end) p on true "
              "where not queen.is_job_staged_v1($1, $2, $6)",
              {.lane = Lane::pop, .repeat = Repeat::once}};
@@ -63,6 +68,10 @@ const Query<std::optional<RetriedJob>(Tenant, Text queue, Text id)> kRetryJob{
     "job_retry",
     "select * from queen.retry_job_v1($1, $2, $3)" QUEEN_REPLICATED,
     {.lane = Lane::ack}};
+const Query<std::optional<MendedJob>(Tenant, Text queue, Text id, std::span<const std::string>)>
+    kMendJob{"job_mend",
+             "select * from queen.mend_waiting_job_v1($1, $2, $3, $4)" QUEEN_REPLICATED,
+             {.lane = Lane::ack}};
 const Query<std::optional<RescheduledJob>(Tenant, Text queue, Text id, DueTime)> kRescheduleJob{
     "job_reschedule",
     "select * from queen.reschedule_job_v1($1, $2, $3, $4, $5)" QUEEN_REPLICATED,
@@ -100,7 +109,8 @@ void announce_freed(Engine& engine, JobName job, const FreedPartition& partition
 
 Task<Result<void>> replay_job(Engine& engine, JobName job, Uuid dead_letter) {
     if (!dead_letter.known()) {
-        co_return fail(Errc::conflict, "the job is dead, and has no dead letter to run again");
+        co_return fail(Errc::conflict, "the job is dead, and has no dead letter, so no command can "
+                                       "run it again; enqueue a new job");
     }
     const ReplayTarget target;
     QUEEN_AWAIT(const Replay replay, engine.replayer.replay(job.tenant, dead_letter, target));
@@ -116,7 +126,8 @@ Task<Result<std::string>> read_job(Engine& engine, JobName job, JobRead read,
     const SteadyTime end = start + read.wait;
     bool waits = read.wait.count() > 0;
     const auto bind = [&](StagedId staged) {
-        return kReadJob(job.tenant, job.queue, job.id, waits, read.with_payload, staged);
+        return kReadJob(job.tenant, job.queue, job.id, waits, read.with_payload, staged,
+                        read.with_history, read.sees_any_queue);
     };
     for (bool awaits_relay = read.awaits_relay;; awaits_relay = false) {
         std::optional<JobRow> row;
@@ -147,6 +158,52 @@ Task<Result<std::string>> cancel_job(Engine& engine, JobName job) {
     QUEEN_RETURN(read_job(engine, job));
 }
 
+std::unexpected<Error> reject_retry(const std::string& state) {
+    const std::string refusal = "a job that is " + state + " cannot be retried; ";
+    if (state == "running") {
+        return fail(Errc::conflict,
+                    refusal + "retry it once this attempt has failed, or cancel it");
+    }
+    if (state == "suspended") {
+        return fail(Errc::conflict,
+                    refusal + "send the signal or message that it waits for, or cancel it");
+    }
+    if (state == "scheduled" || state == "waiting" || state == "retrying") {
+        return fail(Errc::conflict,
+                    "this job is " + state +
+                        ". Only a dead job takes children, restart and force, "
+                        "and forget also needs one that is dead or waits for a retry. Retry it "
+                        "without these options, or cancel it");
+    }
+    if (state == "expired") {
+        return fail(Errc::conflict, "the job's lease has expired, and its worker may still save "
+                                    "steps; forget them once its next attempt has failed");
+    }
+    if (state == "dead") {
+        return fail(Errc::conflict, "the job has just died; repeat this request");
+    }
+    return fail(Errc::conflict, refusal + "no command runs it again, so enqueue a new job");
+}
+
+Task<Result<std::string>> mend_waiting_job(Engine& engine, JobName job,
+                                           std::span<const std::string> steps) {
+    QUEEN_TRY(
+        const auto mended,
+        engine.database.run(kMendJob(job.tenant, job.queue, job.id, steps).owned_by(job.tenant)));
+    if (!mended) {
+        co_return no_such_job();
+    }
+    if (mended->obstacle) {
+        co_return reject_retry(*mended->obstacle);
+    }
+    if (mended->unknown_step) {
+        co_return no_such_step(*mended->unknown_step);
+    }
+    engine.timers.notify_driver_in({});
+    announce_freed(engine, job, mended->partition);
+    QUEEN_RETURN(read_job(engine, job));
+}
+
 Task<Result<std::string>> retry_job(Engine& engine, JobName job) {
     QUEEN_TRY(const auto retried,
               engine.database.run(kRetryJob(job.tenant, job.queue, job.id).owned_by(job.tenant)));
@@ -158,7 +215,7 @@ Task<Result<std::string>> retry_job(Engine& engine, JobName job) {
     } else if (retried->state == "dead") {
         QUEEN_CHECK(replay_job(engine, job, retried->dead_letter));
     } else if (retried->state != "retrying" && retried->state != "waiting") {
-        co_return fail(Errc::conflict, "a job that is " + retried->state + " cannot be retried");
+        co_return reject_retry(retried->state);
     }
     announce_freed(engine, job, retried->partition);
     QUEEN_RETURN(read_job(engine, job));

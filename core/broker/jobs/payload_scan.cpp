@@ -119,9 +119,9 @@ Result<ScanPlace> ScanPlace::of_cursor(std::string_view cursor) {
         ScanPlace place{cursor.front() - '0', std::string(key), -1};
         const bool is_number =
             std::from_chars(&cursor[1], &cursor[colon], place.position).ptr == &cursor[colon];
-        const bool has_key = place.source == kTimers || place.source == kTimersAgain
-                                 ? key.find('\0') == std::string_view::npos
-                                 : parse_uuid(key).has_value();
+        const bool has_key = place.source == kMessages || place.source == kDeadLetters
+                                 ? parse_uuid(key).has_value()
+                                 : !key.contains('\0');
         if (is_number && has_key && place.source >= kTimers && place.source < kEnd &&
             place.position >= 0 && place.position < kMaxPosition) {
             return place;

@@ -14,7 +14,7 @@ namespace queen::broker {
 
 /// Where a scan continues. sql/functions/reports/find_jobs.sql describes the fields.
 struct ScanPlace {
-    static constexpr std::int32_t kTimers = 0, kMessages = 1, kTimersAgain = 3, kEnd = 4;
+    static constexpr std::int32_t kTimers = 0, kMessages = 1, kDeadLetters = 2, kEnd = 5;
 
     std::int32_t source = kTimers;
     std::optional<std::string> key{};

@@ -36,18 +36,22 @@ Task<Result<std::string>> repair_job(Engine& engine, JobName job, const JobRepai
     if (!found) {
         co_return no_such_job();
     }
+    if (found->state == "cancelled") { // unlike a dead job that was cancelled, it is final
+        co_return reject_retry(found->state);
+    }
     QUEEN_CHECK(check_may_run_again(found->state, job.id));
     if (found->state == "hook_pending") {
         co_return fail(Errc::conflict, "the job's failure hook may have to undo its steps; "
                                        "restart the job once the hook has finished");
     }
     if (found->state != "dead") {
-        co_return fail(Errc::conflict, "only a dead job can be retried with these options, "
-                                       "and this one is " +
-                                           found->state);
+        if (repair.children || repair.restart || repair.force) {
+            co_return reject_retry(found->state);
+        }
+        QUEEN_RETURN(mend_waiting_job(engine, job, repair.forget));
     }
     if (found->unknown) {
-        co_return fail(Errc::invalid_argument, "the job has no step " + *found->unknown);
+        co_return no_such_step(*found->unknown);
     }
     for (std::size_t i = 0; i < children.size() && found->dead_letter.known(); ++i) {
         QUEEN_AWAIT(const BulkResult replayed,

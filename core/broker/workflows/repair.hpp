@@ -1,4 +1,4 @@
-// Runs a dead job again without some of its steps, or together with its dead children.
+// Runs a job again without some of its steps, or together with its dead children.
 #pragma once
 #include "broker/jobs/jobs.hpp"
 
@@ -22,7 +22,8 @@ struct DeadChildren {
 Task<Result<std::vector<DeadChildren>>> find_dead_children(Engine& engine, JobName job);
 
 /// Forgets the steps, replays the children, and then retries the job like retry_job().
-/// @errors not_found; conflict: it is not dead, or is compensated or given up;
+/// A job that is not dead goes to mend_waiting_job().
+/// @errors not_found; conflict: it is in another state, or is compensated or given up;
 /// invalid_argument: it lacks one of the steps
 Task<Result<std::string>> repair_job(Engine& engine, JobName job, const JobRepair& repair,
                                      std::span<const DeadChildren> children);

@@ -6,6 +6,7 @@
 #include "http/parsing/page_reader.hpp"
 #include "http/parsing/request_names.hpp"
 #include "http/routing/call.hpp"
+#include "http/routing/error_map.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>
@@ -135,6 +136,25 @@ Response post_seek(Call& call) {
     co_return moved.transform(std::bind_front(seek_reply, seek));
 }
 
+Response post_seek_preview(Call& call) {
+    broker::Seek seek;
+    QUEEN_TRY(seek.group, group_in_path(call));
+    seek.queue = call.parameter("queue");
+    QUEEN_TRY(seek.partition, bad_body(read_seek_partition(call.request().body)));
+    const auto target = read_seek(call.request().body, seek.partition.has_value());
+    if (!target) {
+        co_return reject(target.error());
+    }
+    seek.to = target->to;
+    seek.offset = target->offset;
+    call.set_repeatable(true);
+    QUEEN_TRY(auto counts, broker::preview_seek(call.engine(), call.tenant(), seek));
+    if (!counts) {
+        co_return fail(Errc::not_found, "Queue, partition or consumer group not found");
+    }
+    co_return json_reply(std::move(*counts));
+}
+
 /// An unknown group is not an error: no subscription changes.
 Response post_subscription(Call& call) {
     QUEEN_TRY(const auto group, group_in_path(call));
@@ -169,6 +189,8 @@ constexpr Route kGroupRoutes[] = {
      "subscription failed"},
     {"POST", "/api/v1/consumer-groups/:group/queues/:queue/seek", Level::read_write, post_seek,
      "seek failed"},
+    {"POST", "/api/v1/consumer-groups/:group/queues/:queue/seek-preview", Level::read_only,
+     post_seek_preview},
     {"POST", "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek",
      Level::read_write, post_seek, "seek failed"},
 };

@@ -3,6 +3,7 @@
 #include "base/text/text.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/query.hpp"
+#include "model/names.hpp"
 
 #include <string>
 
@@ -57,6 +58,16 @@ std::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool 
         return std::unexpected(GroupBodyError{root.finish().error(), !value});
     }
     return SeekTarget{to, offset, !offset && root["offset"].given()};
+}
+
+Result<std::optional<std::string>> read_seek_partition(std::string_view body) {
+    BodyObject root(parse_group_body(body), {"partition"});
+    if (!root["partition"].given()) {
+        return root.finish(std::optional<std::string>());
+    }
+    std::string partition = root.required("partition");
+    root.check(check_name("partition", partition));
+    return root.finish(std::optional(std::move(partition)));
 }
 
 std::expected<WallTime, GroupBodyError> read_subscription(std::string_view body) {

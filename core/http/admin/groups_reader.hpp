@@ -3,6 +3,7 @@
 #include "base/result.hpp"
 
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace queen::http {
@@ -26,6 +27,9 @@ struct GroupBodyError {
 /// time}. An invalid time is an error.
 /// @param one_partition the target may then be {"offset": n}, and an empty body means the end
 std::expected<SeekTarget, GroupBodyError> read_seek(std::string_view body, bool one_partition);
+
+/// Reads the optional member "partition" of a seek's preview.
+Result<std::optional<std::string>> read_seek_partition(std::string_view body);
 
 /// Reads {"subscriptionTimestamp": time}. A missing or invalid time is an error.
 std::expected<WallTime, GroupBodyError> read_subscription(std::string_view body);

@@ -40,8 +40,8 @@ Result<void> copy_group(BodyValue value, json::Writer& out) {
 }
 
 Result<void> copy_queue(BodyValue value, json::Writer& out, std::vector<std::string>& names) {
-    BodyObject queue(value,
-                     {"name", "tasks", "moreTasks", "slots", "running", "failedInARow", "groups"});
+    BodyObject queue(value, {"name", "tasks", "moreTasks", "fallback", "slots", "running",
+                             "failedInARow", "groups"});
     const std::string& name = names.emplace_back(queue.required("name"));
     queue.check(check_name("name", name));
     out.begin_object().key("name").string(name).key("tasks").begin_array();
@@ -50,6 +50,9 @@ Result<void> copy_queue(BodyValue value, json::Writer& out, std::vector<std::str
         return Result<void>();
     });
     out.end_array().key("moreTasks").boolean(queue.boolean("moreTasks", false));
+    if (queue.boolean("fallback", false)) {
+        out.key("fallback").boolean(true);
+    }
     copy_counts(queue, out, {"slots", "running", "failedInARow"});
     out.key("groups").begin_array();
     queue.each("groups", kMaxReportBytes, [&](BodyValue group) { return copy_group(group, out); });

@@ -16,12 +16,16 @@ Response get_job(Call& call) {
     QUEEN_TRY(const auto wait, call.query().boolean("wait"));
     QUEEN_TRY(const auto timeout, read_number(call.query(), "timeout", 30'000, 0, 60'000));
     QUEEN_TRY(const auto with_data, call.query().boolean("withData"));
+    QUEEN_TRY(const auto with_history, call.query().boolean("withHistory"));
     const std::stop_source gone;
     if (wait == true) {
         call.exchange().watch([gone] { gone.request_stop(); });
     }
-    const broker::JobRead read{std::chrono::milliseconds(wait == true ? timeout : 0),
-                               with_data == true, true};
+    const broker::JobRead read{.wait = std::chrono::milliseconds(wait == true ? timeout : 0),
+                               .with_payload = with_data == true,
+                               .awaits_relay = true,
+                               .with_history = with_history == true,
+                               .sees_any_queue = !call.queues().limited()};
     QUEEN_TRY(auto body, broker::read_job(call.engine(), job, read, gone.get_token()));
     co_return json_reply(std::move(body));
 }

@@ -124,6 +124,7 @@ constexpr RoutePolicy kPolicies[] = {
     {"DELETE", "/api/v1/consumer-groups/:group/queues/:queue", path_queue, Audit::yes},
     {"POST", "/api/v1/consumer-groups/:group/subscription", tenant, Audit::yes},
     {"POST", "/api/v1/consumer-groups/:group/queues/:queue/seek", path_queue, Audit::yes},
+    {"POST", "/api/v1/consumer-groups/:group/queues/:queue/seek-preview", path_queue},
     {"POST", "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", path_queue,
      Audit::yes},
 

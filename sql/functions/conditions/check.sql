@@ -183,6 +183,7 @@ BEGIN
     PERFORM pg_advisory_xact_lock(queen._lock_number('progress'));
     v_now := queen._clock();
     PERFORM queen._count_suspended(v_now);
+    PERFORM queen._note_unlisted_tasks(v_now);
     FOR v_at IN
         WITH due AS (
             SELECT queue_id, consumer_group, w.of_queue, w.of_group,

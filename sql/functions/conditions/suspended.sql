@@ -62,6 +62,34 @@ BEGIN
     UPDATE queen.stats_state SET suspended_counted_at = p_now WHERE EXISTS (SELECT FROM queen.suspended_stats);
 END $$;
 
+-- Notes since when no worker has listed the task of some suspended jobs. It writes nothing while one does.
+CREATE OR REPLACE FUNCTION queen._note_unlisted_tasks(p_now timestamptz) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE queen.suspended_stats s SET unlisted_since = t.since
+    FROM (SELECT t.queue_id, t.task, CASE WHEN l.at > p_now - interval '1 minute' THEN NULL
+                                          ELSE coalesce(greatest(t.since, l.at), p_now) END AS since
+          FROM (SELECT s.queue_id, s.task, min(s.unlisted_since) AS since
+                FROM queen.suspended_stats s WHERE s.task <> '' GROUP BY 1, 2) t,
+               LATERAL (SELECT queen._last_listed(q, t.task) AS at FROM queen.queues q
+                        WHERE q.id = t.queue_id FOR KEY SHARE SKIP LOCKED) l) t
+    WHERE s.queue_id = t.queue_id AND s.task = t.task AND s.unlisted_since IS DISTINCT FROM t.since;
+END $$;
+
+-- The tasks of suspended jobs that no worker has listed for an hour, in those of some queues that have live workers.
+CREATE OR REPLACE FUNCTION queen._orphaned_tasks(p_qids uuid[], p_now timestamptz)
+RETURNS TABLE (queue_id uuid, task text, jobs bigint, since timestamptz)
+LANGUAGE plpgsql STABLE ROWS 1 AS $$
+BEGIN
+    RETURN QUERY
+    SELECT t.* FROM (SELECT s.queue_id, s.task, sum(s.jobs)::bigint, min(s.unlisted_since)
+                     FROM queen.suspended_stats s
+                     WHERE s.queue_id = ANY (p_qids) AND s.unlisted_since < p_now - interval '1 hour' GROUP BY 1, 2) t,
+                    LATERAL (SELECT q AS whole FROM queen.queues q WHERE q.id = t.queue_id OFFSET 0) q
+    WHERE (SELECT w.live FROM queen._queue_workers(ARRAY[t.queue_id], p_now) w)
+      AND (queen._last_listed(q.whole, t.task) > p_now - interval '1 hour') IS NOT TRUE;
+END $$;
+
 -- [{queue, taskName, kind, waitsFor, jobs, oldestAt}] for the largest waits of some queues.
 CREATE OR REPLACE FUNCTION queen._suspended_jobs(p_qids uuid[]) RETURNS jsonb
 LANGUAGE sql STABLE AS $$

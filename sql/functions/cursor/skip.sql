@@ -119,7 +119,8 @@ CREATE OR REPLACE FUNCTION queen._keep_attempts(p_run queen.log_runs, p_offsets 
 LANGUAGE plpgsql AS $$
 BEGIN
     IF p_run.first_at IS NOT NULL THEN
-        UPDATE queen.jobs j SET started_at = least(j.started_at, p_run.first_at), attempts = p_run.attempts
+        UPDATE queen.jobs j SET started_at = least(j.started_at, p_run.first_at), attempts = p_run.attempts,
+                                attempt_at = queen._attempt_start(j, p_run)
         WHERE j.ctid = ANY (ARRAY(SELECT a.tid FROM queen._jobs_in(p_run.partition_id, p_offsets) a));
     END IF;
 END $$;

@@ -95,6 +95,25 @@ BEGIN
         WHERE o.result IS NOT NULL);
 END $$;
 
+-- Marks the first messages of untracked jobs whose dead letters have returned to their locked partition. As for a
+-- tracked job, only the new message then counts, and a seek runs the job once.
+CREATE OR REPLACE FUNCTION queen._leave_dead_messages(p_pid uuid, p_letters uuid[]) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_offsets bigint[] := ARRAY(
+        SELECT DISTINCT l."offset"
+        FROM unnest(p_letters) AS u (id), LATERAL (SELECT * FROM queen.log_dlq l WHERE l.id = u.id OFFSET 0) l
+        WHERE l.partition_id = p_pid AND l."offset" >= 0 AND l.job_id IS NULL AND l.consumer_group = queen._queue_mode()
+          AND (SELECT q.ack_mode FROM queen.queues q WHERE q.id = l.queue_id) = 'individual' ORDER BY 1);
+    v_last    bigint := v_offsets[cardinality(v_offsets)];
+BEGIN
+    IF v_last IS NOT NULL THEN
+        PERFORM queen._record_withdrawn(p_pid, v_offsets, true);
+        -- Counts, claims and retention look for such marks only up to this offset.
+        UPDATE queen.log_partitions p SET jobs_to = v_last WHERE p.id = p_pid AND coalesce(p.jobs_to, -1) < v_last;
+    END IF;
+END $$;
+
 -- p_frames says which dead letter each frame of p_segments holds. The segments belong to one tenant and to distinct
 -- partitions, which are created if necessary. One that does not say whether it is encrypted is like its dead letters.
 -- With p_to_group, only the group that failed receives a segment, so its dead letters must share that group. With
@@ -163,6 +182,9 @@ BEGIN
     v_results := queen.log_append_v3(v_segments, true, NULL);
     PERFORM queen._restrict_to_group(r, v_groups[r.n]) FROM unnest(v_results) r
     WHERE r.status = 'queued' AND v_groups[r.n] IS NOT NULL;
+    PERFORM queen._leave_dead_messages(r.partition_id,
+                                       ARRAY(SELECT f.id FROM unnest(p_frames) f WHERE f.segment = v_places[r.n]))
+    FROM unnest(v_results) r WHERE r.status = 'queued' AND coalesce(v_groups[r.n] = queen._queue_mode(), true);
     PERFORM queen._drop_notices(ARRAY(SELECT f.id FROM unnest(p_frames) f
                                       WHERE (v_results[array_position(v_places, f.segment)]).status = 'queued'));
     RETURN QUERY

@@ -1,5 +1,13 @@
 -- Moves the cursors of a consumer group. groups.sql has the lock order.
 
+-- The offset up to which a partition counts as finished after a seek to a time, to an offset, or else to the end.
+CREATE OR REPLACE FUNCTION queen._seek_target(p queen.log_partitions, p_at timestamptz, p_offset bigint) RETURNS bigint
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN p_offset IS NOT NULL THEN greatest(p_offset, p.log_start) - 1
+                WHEN p_at IS NULL OR p.newest_at < p_at THEN p.last_offset
+                ELSE queen._offset_until(p.id, p_at - interval '1 microsecond', p.log_start - 1, p.last_offset) END
+$$;
+
 -- Moves a group's cursors in a queue, or in one partition of it. The target is the end, or just
 -- before the first segment stored at or after p_at (the end if there is none). Missing cursors are
 -- created, and retry and attempt counters are reset. Leases end, so their acks and extensions are
@@ -76,11 +84,7 @@ BEGIN
     SELECT n.pid, p_group FROM unnest(v_new) AS n (pid);
     PERFORM queen._lock_group_cursors(v_pids, p_group);
     v_moved := queen._reposition(v_pids, p_group, ARRAY(
-        SELECT (SELECT CASE WHEN v_next IS NOT NULL THEN v_next - 1
-                            WHEN p_to_end OR p.newest_at < p_at THEN p.last_offset
-                            ELSE queen._offset_until(p.id, p_at - interval '1 microsecond', p.log_start - 1,
-                                                     p.last_offset) END
-                FROM queen.log_partitions p WHERE p.id = u.pid)
+        SELECT (SELECT queen._seek_target(p, p_at, p_offset) FROM queen.log_partitions p WHERE p.id = u.pid)
         FROM unnest(v_pids) AS u (pid)));
 
     INSERT INTO queen.group_seeks

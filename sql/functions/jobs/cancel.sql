@@ -158,8 +158,9 @@ BEGIN
     o_count := cardinality(p_jobs);
     o_partitions := '{}';
     PERFORM queen._notify_timers(queen._timer_rows(q, p_jobs), 'cancelled') WHERE queen._has_notices(q, v_now);
+    PERFORM queen._keep_payloads(queen._timer_rows(q, p_jobs));
     DELETE FROM queen.log_timers t WHERE t.ctid = ANY (queen._timer_rows(q, p_jobs));
-    UPDATE queen.jobs j SET outcome = 'cancelled', finished_at = v_now
+    UPDATE queen.jobs j SET outcome = 'cancelled', finished_at = v_now, history = queen._with_outcome(j)
     WHERE j.ctid = ANY (ARRAY(SELECT r.tid FROM queen._job_rows(q, ARRAY(SELECT c.job_id FROM unnest(p_jobs) c)) r));
     FOR v_at IN SELECT j.partition_id AS pid, array_agg(j."offset") AS offsets
                 FROM unnest(p_jobs) j WHERE j.partition_id IS NOT NULL GROUP BY 1 ORDER BY 1

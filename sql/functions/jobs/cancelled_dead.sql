@@ -11,7 +11,8 @@ DECLARE
                           WHERE s.state = 'dead' AND (s.job).stays_dead IS NOT TRUE);
 BEGIN
     IF v_ids <> '{}' THEN
-        UPDATE queen.jobs j SET stays_dead = true
+        UPDATE queen.jobs j SET stays_dead = true,
+                                history = queen._with_event(j, 'cancelled', queen._clock(), '{}', NULL)
         WHERE j.ctid = ANY (ARRAY(SELECT r.tid FROM queen._job_rows(q, v_ids) r));
     END IF;
     RETURN cardinality(v_ids);

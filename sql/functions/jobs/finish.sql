@@ -15,7 +15,8 @@ BEGIN
         UPDATE queen.jobs j SET
             outcome = CASE WHEN j.outcome = 'cancelled' AND p_outcome <> 'completed' THEN j.outcome ELSE p_outcome END,
             finished_at = v_now, started_at = least(j.started_at, p_run.first_at, v_now), attempts = p_run.attempts,
-            result = p_result, result_encrypted = p_encrypted,
+            result = p_result, result_encrypted = p_encrypted, history = queen._with_outcome(j),
+            attempt_at = nullif(queen._attempt_start(j, p_run), least(j.started_at, p_run.first_at)),
             undone = CASE WHEN j.stopped_by IS NOT NULL THEN true ELSE j.undone END
         WHERE j.partition_id = p_run.partition_id AND j."offset" >= lower(p_offsets) AND j."offset" < upper(p_offsets)
           AND p_offsets @> j."offset"
@@ -48,20 +49,27 @@ CREATE OR REPLACE FUNCTION queen._record_job_acks(
 RETURNS void
 LANGUAGE plpgsql SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 DECLARE
-    v_ack queen.ack_v2;
-    v_n   integer := 0;
+    v_ack       queen.ack_v2;
+    v_n         integer := 0;
+    v_has_error boolean;
 BEGIN
     FOREACH v_ack IN ARRAY p_acks LOOP
         v_n := v_n + 1;
         CONTINUE WHEN p_outcomes[v_n] NOT IN ('applied', 'filed', 'dropped', 'withdrawn');
-        IF queen._kept_error(v_ack) IS NOT NULL OR v_ack.error_type IS NOT NULL AND v_ack.status <> 'completed' THEN
+        v_has_error := queen._kept_error(v_ack) IS NOT NULL
+                       OR v_ack.error_type IS NOT NULL AND v_ack.status <> 'completed';
+        IF v_has_error THEN
             UPDATE queen.jobs j SET
+                history = queen._with_failure(j, p_runs[v_n], v_ack, true), attempt_at = NULL,
                 task = coalesce(j.task, v_ack.task), error_type = v_ack.error_type, failing_step = NULL,
                 errors = jsonb_path_query_array(coalesce(j.errors, '[]') || jsonb_strip_nulls(jsonb_build_object(
                     'at', queen._iso_ms(queen._clock()),
                     'attempt', (p_runs[v_n]).attempts + coalesce(j.earlier_attempts, 0), 'step', j.failing_step,
                     'error', coalesce(queen._kept_error(v_ack), v_ack.error_type), 'errorType', v_ack.error_type)),
                     '$[last - 9 to last]')
+            WHERE j.partition_id = v_ack.partition_id AND j."offset" = p_offsets[v_n];
+        ELSIF v_ack.status IN ('failed', 'retry', 'dlq') THEN
+            UPDATE queen.jobs j SET history = queen._with_failure(j, p_runs[v_n], v_ack, false), attempt_at = NULL
             WHERE j.partition_id = v_ack.partition_id AND j."offset" = p_offsets[v_n];
         END IF;
         CONTINUE WHEN p_outcomes[v_n] = 'applied' AND v_ack.status <> 'completed';

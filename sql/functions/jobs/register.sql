@@ -193,7 +193,9 @@ LANGUAGE plpgsql AS $$
 DECLARE
     v_row tid;
 BEGIN
+    j.history := queen._with_outcome(j);
     UPDATE queen.jobs k SET job_id = j.job_id, former_id = NULL, stopped_by = k.stopped_by || '{"compensated": false}',
+                            history = queen._with_event(j, 'retried', queen._clock(), '{}', NULL), attempt_at = NULL,
                             follows = CASE WHEN j.run_id IS NULL THEN NULL
                                            WHEN queen._is_stopping(j.run_id, NULL) THEN '{}'::text[] END
     WHERE k.partition_id = j.partition_id AND k."offset" = j."offset" RETURNING k.ctid INTO v_row;

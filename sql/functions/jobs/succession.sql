@@ -25,9 +25,16 @@ BEGIN
                         WHERE p.queue_id = j.queue_id AND p.job_id = u.id COLLATE "C"));
 END $$;
 
+-- `follows` of a job that has forgotten a step between two attempts. It waits although it has started before.
+CREATE OR REPLACE FUNCTION queen._follows_forgotten_steps() RETURNS text[]
+LANGUAGE sql IMMUTABLE AS $$ SELECT ARRAY[''] $$;
+
 CREATE OR REPLACE FUNCTION queen._waits_for_predecessor(j queen.jobs) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
+    IF j.follows = queen._follows_forgotten_steps() THEN
+        RETURN j.outcome IS NULL AND queen._is_stopping(j.run_id, NULL) AND (queen._job_status(j)).state <> 'running';
+    END IF;
     RETURN j.follows IS NOT NULL AND j.outcome IS NULL AND j.started_at IS NULL
            AND (queen._active_predecessors(j) <> '{}' OR queen._is_stopping(j.run_id, NULL))
            AND ((queen._job_status(j)).run).first_at IS NULL;

@@ -33,9 +33,44 @@ BEGIN
     END IF;
     state := CASE WHEN queen._step_failures(v_job) > 0 THEN 'scheduled'
                   ELSE queen._listed_state(v_job, (queen._job_status(v_job)).state) END;
-    IF (queen._hasten_jobs(v_queue, ARRAY[v_job])).o_count > 0 THEN
+    IF (queen._retry_now(v_queue, ARRAY[v_job])).o_count > 0 THEN
         SELECT k.name, k.id INTO partition, partition_id FROM queen.log_partition_keys k
         WHERE k.id = v_job.partition_id;
+    END IF;
+    RETURN NEXT;
+END $$;
+
+-- Forgets steps of a job that waits for its own retry or a step's, or is postponed, and makes it due. The locks exclude
+-- a claim and the timer. Nothing changes for any other job, whose `obstacle` says what it is, or if `unknown` names a
+-- step that the job lacks. There is no row for an unknown job.
+CREATE OR REPLACE FUNCTION queen.mend_waiting_job_v1(p_tenant uuid, p_queue text, p_id text, p_names text[])
+RETURNS TABLE (obstacle text, unknown text, partition text, partition_id uuid)
+LANGUAGE plpgsql SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+    v_queue  queen.queues := queen._queue(p_tenant, p_queue);
+    v_job    queen.jobs := (queen._lock_jobs(v_queue, ARRAY[p_id]))[1];
+    v_status record := queen._job_status(v_job);
+BEGIN
+    PERFORM queen._reject_frozen(ARRAY[p_tenant]);
+    IF v_job.job_id IS NULL THEN
+        RETURN;
+    END IF;
+    obstacle := CASE
+        WHEN v_status.state IN ('retrying', 'waiting') AND (v_status.run).state = 'released' THEN NULL
+        WHEN v_status.state = 'retrying' THEN 'expired'  -- its worker can still save steps
+        WHEN v_status.state = 'scheduled' AND queen._step_failures(v_job) > 0
+        THEN (SELECT 'waiting' FROM queen._job_timer(v_queue, v_job) t WHERE t.claim_token IS NOT NULL)
+        ELSE queen._listed_state(v_job, v_status.state) END;
+    unknown := CASE WHEN obstacle IS NULL THEN queen._unknown_step(v_job, p_names) END;
+    IF obstacle IS NULL AND unknown IS NULL THEN
+        PERFORM queen._hasten_jobs(v_queue, ARRAY[v_job]);  -- this needs the record of a step that is being retried
+        v_job := queen._with_run(v_job);
+        PERFORM queen._forget_steps(v_job, p_names, false);
+        PERFORM queen._note_command(ARRAY[v_job], 'retried', '{}');
+        UPDATE queen.jobs j SET follows = queen._follows_forgotten_steps()
+        WHERE j.queue_id = v_job.queue_id AND j.job_id = v_job.job_id AND queen._is_stopping(v_job.run_id, NULL);
+        partition_id := v_job.partition_id;
+        partition := CASE WHEN partition_id IS NOT NULL THEN queen._job_partition(v_queue, v_job) END;
     END IF;
     RETURN NEXT;
 END $$;
@@ -109,7 +144,7 @@ BEGIN
         SELECT * INTO changed, partition_ids FROM queen._cancel_jobs(v_queue, v_jobs);
         changed := CASE WHEN v_keeps THEN queen._keep_dead(v_queue, v_jobs) ELSE changed END;
     ELSIF p_action = 'retry' THEN
-        SELECT * INTO changed, partition_ids FROM queen._hasten_jobs(v_queue, v_jobs);
+        SELECT * INTO changed, partition_ids FROM queen._retry_now(v_queue, v_jobs);
     ELSE
         -- Without its row, nothing else would keep a seek from delivering a job that was stopped.
         PERFORM queen._record_withdrawn(d.partition_id, ARRAY[d."offset"], true) FROM unnest(v_jobs) d
@@ -127,6 +162,19 @@ BEGIN
     partitions := ARRAY(SELECT (SELECT k.name FROM queen.log_partition_keys k WHERE k.id = u.id)
                         FROM unnest(partition_ids) AS u (id));
     RETURN NEXT;
+END $$;
+
+-- _hasten_jobs on an operator's command, which goes into the history of each job that was not due yet.
+CREATE OR REPLACE FUNCTION queen._retry_now(
+    q queen.queues, p_jobs queen.jobs[], OUT o_count bigint, OUT o_partitions uuid[])
+LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM queen._note_command(ARRAY(
+        SELECT p_jobs[i] FROM generate_subscripts(p_jobs, 1) i, queen._job_status(p_jobs[i]) s
+        WHERE s.run_at > queen._clock()
+          AND CASE WHEN (p_jobs[i]).waits_for IS NULL THEN true ELSE queen._step_failures(p_jobs[i]) > 0 END),
+        'retried', '{}');
+    SELECT * INTO o_count, o_partitions FROM queen._hasten_jobs(q, p_jobs);
 END $$;
 
 -- Makes the scheduled and retrying ones among some locked jobs due now, unless they are parked, or suspended for

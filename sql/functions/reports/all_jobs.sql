@@ -137,7 +137,8 @@ LANGUAGE sql STABLE AS $$
     FROM page, queen._page_keys(page.body ->> 'next', 'timestamptz', 'text') k WHERE k IS NOT NULL
 $$;
 
--- The payload of a listed job, if its timer or its dead letter has it. Otherwise it is in a segment, or gone.
+-- The payload of a listed job, if its timer, its dead letter or its own row has it. Otherwise it is in a segment,
+-- or gone.
 CREATE OR REPLACE FUNCTION queen._payload_in_row(q queen.queues, p_job jsonb)
 RETURNS TABLE (payload bytea, encrypted boolean, compressed boolean)
 LANGUAGE sql STABLE AS $$
@@ -148,6 +149,10 @@ LANGUAGE sql STABLE AS $$
     SELECT l.payload, l.encrypted, false FROM queen.log_dlq l
     WHERE p_job ->> 'state' = 'dead' AND l.partition_id = (p_job ->> 'partitionId')::uuid
       AND l."offset" = (p_job ->> 'offset')::bigint AND l.consumer_group = queen._queue_mode()
+    UNION ALL
+    SELECT j.payload, j.payload_encrypted, j.payload_zstd FROM queen.jobs j
+    WHERE p_job ->> 'state' = 'cancelled' AND p_job ->> 'timerKey' IS NOT NULL
+      AND j.queue_id = q.id AND j.job_id = (p_job ->> 'jobId') COLLATE "C"
     LIMIT 1
 $$;
 
@@ -224,16 +229,23 @@ END $$;
 CREATE OR REPLACE FUNCTION queen.count_all_jobs_v1(p_tenant uuid, p_queue text) RETURNS jsonb
 LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
-    v_qid    uuid := (queen._queue(p_tenant, p_queue)).id;
+    v_queue  queen.queues := queen._queue(p_tenant, p_queue);
     v_now    timestamptz := queen._clock();
     v_states jsonb := queen.job_counts_v1(p_tenant, p_queue) - '{queue,ready,limited}'::text[];
 BEGIN
     SELECT v_states || jsonb_build_object(
                'waiting', (v_states -> 'waiting')::bigint - (v_states -> 'retrying')::bigint,
                'finished', coalesce(sum(queen._size(f.offsets) - o.known), 0),
+               -- A tracked job outlasts its dead letter.
+               'dead', (v_states -> 'dead')::bigint + (
+                   SELECT count(*) FROM queen.jobs j
+                   WHERE j.queue_id = v_queue.id AND j.outcome = 'dead' AND CASE
+                       WHEN NOT EXISTS (SELECT FROM queen._dead_letters_at(j.partition_id, j."offset") OFFSET 0)
+                       THEN queen._shown_job_id(j.job_id) IS NOT NULL AND (queen._job_status(j)).state = 'dead'
+                            AND NOT queen._is_past_retention(j, v_queue, v_now) END),
                'removed', (v_states -> 'removed')::bigint + coalesce(sum(o.removed), 0))
     INTO v_states
-    FROM queen._partitions_of(v_qid, NULL) p, queen._cursor(p.id, queen._queue_mode()) c,
+    FROM queen._partitions_of(v_queue.id, NULL) p, queen._cursor(p.id, queen._queue_mode()) c,
          queen._offsets_to_list(p, c.whole, 'finished', 'infinity', '', v_now, true) AS f (offsets),
          LATERAL (SELECT count(*) AS known, count(*) FILTER (WHERE k.removed) AS removed
                   FROM (SELECT bool_and(u.removed) AS removed

@@ -17,7 +17,7 @@ LANGUAGE sql IMMUTABLE AS $$
                                'through a pop without consumerGroup.', 'Start a worker without a consumer group.'),
     ('crashing', true, NULL, 'Leases keep expiring, so a task may be killing or blocking its workers.',
      'Look for crashes and memory kills in the workers'' logs, and fix or cancel those jobs.'),
-    ('unknown_task', true, '6 minutes', 'Jobs are postponed because no worker knows their task.',
+    ('unknown_task', true, '6 minutes', 'Jobs cannot run because no worker knows their task.',
      'Deploy a worker that has the task, or give the renamed task an alias.'),
     ('code_error', true, '6 minutes', 'Jobs are postponed until the code of their task is corrected.',
      'Read the error of the jobs whose error type is CodeError, and deploy the correction.'),

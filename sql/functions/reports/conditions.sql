@@ -259,6 +259,10 @@ LANGUAGE sql STABLE AS $$
     WHERE q.id = ANY (p_qids) AND s.backlog > 0 AND e.at > p_now - k.lasts
       AND (e.kind = 'code_error' OR NOT queen._has_worker_for(q, e.consumer_group, p_now))
     UNION ALL
+    SELECT o.queue_id, 'unknown_task', NULL, NULL, o.jobs, NULL, o.since,
+           format(' The task is %s, and %s of its jobs are suspended.', o.task, o.jobs), o.task, NULL
+    FROM queen._orphaned_tasks(p_qids, p_now) o
+    UNION ALL
     SELECT e.queue_id, e.kind, NULL, NULL, NULL, e.at, least(e.since, e.at),
            concat(' The source is ', e.consumer_group, '.', ' Its error: ' || e.error), NULL, NULL
     FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind

@@ -6,6 +6,7 @@
 --   1  messages      by the id of their partition, and then by descending offset
 --   2  dead letters  newest first; key is the id, and pos the microsecond of the failure
 --   3  timers again  only for `removable` jobs, because a workflow may have suspended since the first pass
+--   4  cancelled     the jobs that were cancelled as timers, by their ids
 
 CREATE OR REPLACE FUNCTION queen._in_microseconds(p_at timestamptz) RETURNS bigint
 LANGUAGE sql STABLE AS $$ SELECT (extract(epoch FROM p_at) * 1000000)::bigint $$;
@@ -24,6 +25,7 @@ SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     -- The bounds of one call; all are guesses.
     c_rows     CONSTANT integer := 5000;
+    c_jobs     CONSTANT integer := 50000;
     v_messages bigint := 50000;
     v_bytes    bigint := 4 << 20;
     v_queue    queen.queues := (SELECT q FROM queen.queues q WHERE q.id = p_qid);
@@ -66,6 +68,14 @@ BEGIN
         WHERE l.queue_id = p_qid AND (l.failed_at, l.id) < (
             CASE WHEN p_key IS NULL THEN 'infinity' ELSE timestamptz 'epoch' + p_pos * interval '1 us' END, v_id)
         ORDER BY l.failed_at DESC, l.id DESC;
+    ELSIF p_source = 4 AND coalesce(p_state = 'cancelled', true) THEN
+        OPEN v_rows NO SCROLL FOR
+        SELECT j.job_id, 0::bigint, 0::bigint, j.payload, j.payload_encrypted IS TRUE, j.payload_zstd IS TRUE
+        FROM (SELECT j.job_id, j.payload, j.payload_encrypted, j.payload_zstd,
+                     row_number() OVER (ORDER BY j.job_id) AS n
+              FROM queen.jobs j WHERE j.queue_id = p_qid AND j.job_id > coalesce(p_key, '') COLLATE "C"
+              ORDER BY j.job_id LIMIT c_jobs) j
+        WHERE j.payload IS NOT NULL OR j.n = c_jobs;
     ELSE
         RETURN;
     END IF;
@@ -94,6 +104,9 @@ BEGIN
         WHERE t.tenant_id = q.tenant_id AND t.queue = q.name COLLATE "C" AND t.timer_key = p_key COLLATE "C";
         v_untracked := CASE WHEN FOUND THEN queen._untracked_timer_json(v_timer) END;
         v_job := (SELECT j FROM queen.jobs j WHERE j.queue_id = q.id AND j.job_id = v_timer.job_id COLLATE "C");
+    ELSIF p_source = 4 THEN
+        v_job := (SELECT j FROM queen.jobs j
+                  WHERE j.queue_id = q.id AND j.job_id = p_key COLLATE "C" AND j.payload IS NOT NULL);
     ELSIF p_source = 2 THEN
         SELECT * INTO v_letter FROM queen.log_dlq l WHERE l.id = p_key::uuid;
         v_untracked := CASE WHEN FOUND THEN queen._untracked_dead_letter_json(v_letter) END;

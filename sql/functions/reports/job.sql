@@ -1,8 +1,11 @@
 -- Describes one job, and counts the jobs of a queue.
 
 -- There is no row for an unknown or forgotten job. A cancelled job is not `finished` while a worker holds it. A caller
--- that only polls passes p_polls, which leaves out the counts of an unfinished job's children and messages.
-CREATE OR REPLACE FUNCTION queen.job_v2(p_tenant uuid, p_queue text, p_id text, p_polls boolean DEFAULT false)
+-- that only polls passes p_polls, which leaves out the counts of an unfinished job's children and messages. p_any_queue is
+-- that of _child_rows.
+CREATE OR REPLACE FUNCTION queen.job_v2(
+    p_tenant uuid, p_queue text, p_id text, p_polls boolean DEFAULT false, p_with_history boolean DEFAULT false,
+    p_any_queue boolean DEFAULT false)
 RETURNS TABLE (finished boolean, job jsonb, result bytea, encrypted boolean, progress bytea, progress_encrypted boolean)
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
@@ -14,7 +17,12 @@ BEGIN
                SELECT count(*) FROM queen.job_steps m WHERE m.run_id = j.run_id AND m.kind = 'unread')
            END, 'children', (
                SELECT queen._child_counts(j.run_id, array_agg(f.name)) FROM unnest(queen._fan_outs(j.run_id)) f
-               WHERE j.run_id IS NOT NULL AND NOT (p_polls AND queen._is_unfinished(s.state)) HAVING count(*) > 0)),
+               WHERE j.run_id IS NOT NULL AND NOT (p_polls AND queen._is_unfinished(s.state)) HAVING count(*) > 0))
+           || CASE WHEN p_with_history AND NOT (p_polls AND queen._is_unfinished(s.state))
+                   THEN jsonb_build_object('history', queen._job_history(j, s.state, s.run, s.run_at, p_any_queue))
+                   ELSE '{}' END
+           || CASE WHEN s.state = 'dead' THEN jsonb_build_object('hasDeadLetter', queen._dead_letter_of(j) IS NOT NULL)
+                   ELSE '{}' END,
            CASE WHEN s.state = 'completed' THEN j.result END, j.result_encrypted IS TRUE, g.value, g.encrypted IS TRUE
     FROM queen._find_job(p_tenant, p_queue, p_id) j
     LEFT JOIN queen._step(j.run_id, '') g ON true, queen._job_status(j) s,

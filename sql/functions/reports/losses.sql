@@ -39,7 +39,8 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- Those of them that have lost most of their jobs. is_recent says that all those jobs ended in the last 15 minutes.
--- The statistics lack the jobs that died without an ack, so the newest dead letters count too.
+-- The statistics lack the jobs that died without an ack, so the newest dead letters count too. They count a job
+-- at each of its deaths, so after a replay the dead letters alone give the number, unless there are too many to read.
 CREATE OR REPLACE FUNCTION queen._dying_work(p_qid uuid, p_now timestamptz)
 RETURNS TABLE (consumer_group text, task text, error_type text, error text, dead bigint, completed bigint,
                is_recent boolean)
@@ -49,13 +50,15 @@ BEGIN
     WITH windows AS MATERIALIZED (SELECT * FROM queen._loss_windows(p_qid, p_now)),
     letters AS MATERIALIZED (
         SELECT w.consumer_group, w.task, count(*) AS dead, min(l.failed_at) AS first,
-               min(l.error) FILTER (WHERE w.task IS NULL) AS error
+               min(l.error) FILTER (WHERE w.task IS NULL) AS error,
+               bool_or(starts_with(l.transaction_id, 'dlq:')) AND sum(count(*)) OVER () < 1000 AS has_replays
         FROM queen._letters_since(p_qid, (SELECT min(w.since) FROM windows w)) l
         JOIN windows w ON w.consumer_group = l.consumer_group AND coalesce(w.task, '') = CASE
             WHEN queen._counts_by_task(l.consumer_group, l.task) THEN l.task ELSE '' END
         WHERE l.failed_at >= w.since AND (w.excuses_expiry AND l.error_type = 'Expired') IS NOT TRUE
         GROUP BY 1, 2)
-    SELECT w.consumer_group, w.task, s.error_type, queen._error_line(l.error), greatest(s.dead, l.dead), s.completed,
+    SELECT w.consumer_group, w.task, s.error_type, queen._error_line(l.error),
+           CASE WHEN l.has_replays THEN l.dead ELSE greatest(s.dead, l.dead) END, s.completed,
            least(s.first, l.first) >= queen._recent_from(p_now)
     FROM windows w
     LEFT JOIN letters l ON l.consumer_group = w.consumer_group AND l.task IS NOT DISTINCT FROM w.task,

@@ -52,6 +52,13 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT r.lease IS NOT NULL AND queen._is_live(r.vis
 CREATE OR REPLACE FUNCTION queen._run_is_delayed(r queen.log_runs, p_now timestamptz) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT r.lease IS NULL AND r.state <> 'waiting' AND queen._is_live(r.visible_at, p_now) $$;
 
+-- When the attempt began that a run holds. That of a workflow goes on through its suspensions.
+CREATE OR REPLACE FUNCTION queen._attempt_start(j queen.jobs, p_run queen.log_runs) RETURNS timestamptz
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN p_run.attempts > 1 OR j.outcome <> 'cancelled' THEN p_run.charged_at
+                ELSE coalesce(j.attempt_at, p_run.charged_at) END
+$$;
+
 -- The next message of a cursor without runs, as the run that it would be if it had failed individually.
 CREATE OR REPLACE FUNCTION queen._head_run(c queen.log_consumers, p_now timestamptz) RETURNS queen.log_runs
 LANGUAGE sql IMMUTABLE AS $$

@@ -26,7 +26,7 @@ BEGIN
         created_at = queen._clock(),
         started_at = NULL, attempts = 0, earlier_attempts = NULL, earlier_failures = NULL, errors = NULL,
         error_type = NULL, output_id = NULL, output_lease = NULL, output_steps = NULL,
-        outcome = NULL, finished_at = NULL
+        outcome = NULL, finished_at = NULL, history = NULL, attempt_at = NULL
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
     DELETE FROM queen.job_output o WHERE o.output_id = j.output_id;
     PERFORM queen._leave_message(v_cursor, j."offset");

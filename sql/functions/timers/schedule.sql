@@ -96,6 +96,7 @@ BEGIN
     ELSIF p_op.kind = 'cancel' THEN
         IF coalesce(v_old.job_id, v_old.task) IS NOT NULL THEN
             PERFORM queen._notify_timers(ARRAY[v_old.tid], 'cancelled');
+            PERFORM queen._keep_payloads(ARRAY[v_old.tid]);
         END IF;
         DELETE FROM queen.log_timers t
         WHERE t.tenant_id = p_tenant AND t.queue = p_op.queue AND t.timer_key = p_op.key;

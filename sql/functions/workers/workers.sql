@@ -120,6 +120,17 @@ BEGIN
                          @> jsonb_build_array(jsonb_build_object('name', q.name, 'tasks', ARRAY[p_task])));
 END $$;
 
+-- When a worker of a queue last reported that it may run a task. Of stopped workers, only the recent ones are known.
+CREATE OR REPLACE FUNCTION queen._last_listed(q queen.queues, p_task text) RETURNS timestamptz
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT max(w.seen_at)
+            FROM queen.workers w, jsonb_to_recordset(w.report -> 'queues')
+                     AS e (name text, tasks jsonb, "moreTasks" boolean, fallback boolean)
+            WHERE w.tenant_id = q.tenant_id AND q.name = ANY (w.queues) AND e.name = q.name
+              AND (e.tasks ? p_task OR e."moreTasks" OR e.fallback));
+END $$;
+
 -- A pop is recorded up to this long after the last report of its worker. A later one is another consumer's.
 CREATE OR REPLACE FUNCTION queen._pop_record_lag() RETURNS interval
 LANGUAGE sql IMMUTABLE AS $$ SELECT interval '14 s' $$;

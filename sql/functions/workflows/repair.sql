@@ -1,4 +1,4 @@
--- What changes in the records of a dead job when it runs again.
+-- What changes in the records of a job when an operator runs it again.
 
 -- Makes pending again the joins that a dead job has not passed, and the wait whose timeout has killed it.
 CREATE OR REPLACE FUNCTION queen._reopen_waits(j queen.jobs) RETURNS void
@@ -64,6 +64,8 @@ LANGUAGE plpgsql AS $$
 BEGIN
     UPDATE queen.jobs k SET
         restarts = coalesce(k.restarts, 0) + p_restart::integer,
+        history = queen._with_event(k, 'forgot', queen._clock(),
+                                    jsonb_build_object('steps', CASE WHEN NOT p_restart THEN p_names[:10] END), NULL),
         forgotten = CASE WHEN NOT p_restart THEN coalesce(k.forgotten, '{}') || (
             SELECT jsonb_object_agg(n, coalesce((k.forgotten ->> n)::integer, 0) + 1) FROM unnest(p_names) n) END
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;

@@ -208,7 +208,8 @@ BEGIN
                        UNION ALL
                        SELECT queen._deferral_key() WHERE v_defers),
         last_waits = CASE WHEN v_defers THEN ARRAY(SELECT s.name FROM unnest(p_waits) s) END,
-        started_at = least(k.started_at, p_run.first_at),
+        started_at = least(k.started_at, p_run.first_at), attempt_at = queen._attempt_start(k, p_run),
+        history = queen._with_outcome(k),
         first_priority = coalesce(k.first_priority, CASE WHEN w.priority > j.priority THEN j.priority END),
         earlier_attempts = coalesce(k.earlier_attempts, 0) + p_run.attempts - 1,
         earlier_failures = coalesce(k.earlier_failures, 0) + p_run.failures

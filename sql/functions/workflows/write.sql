@@ -100,7 +100,7 @@ LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM queen._restart_counts(p_cursor, p_run, j."offset");
     UPDATE queen.jobs k SET earlier_attempts = coalesce(k.earlier_attempts, 0) + p_run.attempts - 1,
-                            earlier_failures = NULL
+                            earlier_failures = NULL, attempt_at = queen._attempt_start(k, p_run)
     WHERE k.queue_id = j.queue_id AND k.job_id = j.job_id;
 END $$;
 

@@ -31,11 +31,14 @@ TEST(DeliveryCommands, JobWaitsUntilTheJobHasFinished) {
     const ScriptedServer server(in_order(
         {reply(R"({"state":"running"})"),
          reply(
-             R"({"state":"dead","errors":[{"attempt":1,"error":"Traceback\nKeyError: \u001b\n"}]})")}));
+             R"({"state":"dead","history":{"omitted":3,"rows":[{"kind":"attempt",)"
+             R"("name":"Attempt 1","state":"failed","error":"Traceback\nKeyError: \u001b\n"}]}})")}));
     const Outcome outcome = at(server, {"jobs", "show", "q", "a/b", "--wait"});
     EXPECT_EQ(outcome.exit, Exit::failed);
-    EXPECT_THAT(outcome.out, HasSubstr("error of attempt 1  KeyError: \\x1b\n"));
-    EXPECT_EQ(server.seen().at(1).target, "/api/v1/jobs/q/a%2Fb?wait=true&timeout=1000");
+    EXPECT_THAT(outcome.out, HasSubstr("Attempt 1  failed                  KeyError: \\x1b\n"));
+    EXPECT_THAT(outcome.out, HasSubstr("earlier events that are no longer stored: 3\n"));
+    EXPECT_EQ(server.seen().at(1).target,
+              "/api/v1/jobs/q/a%2Fb?wait=true&timeout=1000&withHistory=true");
 }
 
 TEST(DeliveryCommands, CancelsAndRetriesJobsAndRunsRetries) {

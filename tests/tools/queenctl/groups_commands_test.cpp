@@ -102,24 +102,30 @@ TEST(GroupsCommands, LaggingOnesAreListed) {
 
 TEST(GroupsCommands, SeekSaysWhereItWent) {
     ScriptedServer server(in_order(
-        {{200, R"({"success":true,"targetTimestamp":null,"partitionsUpdated":20})", {}, false},
+        {{200, R"({"skipped":7,"repeated":0})", {}, false},
+         {200, R"({"success":true,"targetTimestamp":null,"partitionsUpdated":20})", {}, false},
+         {200, R"({"skipped":0,"repeated":2})", {}, false},
          {200,
           R"({"success":true,"targetTimestamp":"2026-11-03T09:15:27.000000Z",)"
           R"("partitionsUpdated":1})",
           {},
           false},
+         {404, R"({"error":"Queue, partition or consumer group not found"})", {}, false},
          {404, R"({"success":false,"error":"Partition not found"})", {}, false}}));
     const Outcome end = two_words(server, {"groups", "seek", "g", "q", "--to-end"});
     EXPECT_EQ(end.exit, Exit::ok) << end.err;
     EXPECT_EQ(end.out, "moved in 20 partitions to the end\n");
+    EXPECT_EQ(end.err, "unfinished messages that this skips: 7\n"
+                       "finished messages that this repeats: 0\n");
     const Outcome time = two_words(server, {"groups", "seek", "g", "a b", "--partition", "p/1",
                                             "--time", "2026-11-03T09:15:27"});
     EXPECT_EQ(time.out, "moved in 1 partition to 2026-11-03T09:15:27.000000Z\n");
-    EXPECT_EQ(server.seen().at(0).target, "/api/v1/consumer-groups/g/queues/q/seek");
-    EXPECT_EQ(server.seen().at(0).body, R"({"toEnd":true})");
-    EXPECT_EQ(server.seen().at(1).target,
+    EXPECT_EQ(server.seen().at(1).target, "/api/v1/consumer-groups/g/queues/q/seek");
+    EXPECT_EQ(server.seen().at(1).body, R"({"toEnd":true})");
+    EXPECT_EQ(server.seen().at(3).target,
               "/api/v1/consumer-groups/g/queues/a%20b/partitions/p%2F1/seek");
-    EXPECT_EQ(server.seen().at(1).body, R"({"timestamp":"2026-11-03T09:15:27"})");
+    EXPECT_EQ(server.seen().at(3).body, R"({"timestamp":"2026-11-03T09:15:27"})");
+    EXPECT_EQ(server.seen().at(2).body, R"({"partition":"p/1","timestamp":"2026-11-03T09:15:27"})");
     EXPECT_EQ(two_words(server, {"groups", "seek", "g", "q", "--partition", "x", "--to-end"}).err,
               "queenctl groups seek: the broker returned 404: Partition not found\n");
 }

@@ -36,6 +36,9 @@ constexpr std::array kEncryptedColumns{
     R"sql(select 'results', (select name from queen.queues where id = j.queue_id),
                  'envelope', j.result
           from queen.jobs j where j.result_encrypted)sql",
+    R"sql(select 'cancelled jobs', (select name from queen.queues where id = j.queue_id),
+                 case when j.payload_zstd then 'zstd' else 'envelope' end, j.payload
+          from queen.jobs j where j.payload_encrypted)sql",
     R"sql(select case when s.kind in ('sent', 'signal', 'unread', 'message') then 'signals'
                       when s.kind in ('failure', 'abandoned', 'attempt') then 'saved failures'
                       when s.kind = 'progress' then 'progress reports' else 'steps' end,

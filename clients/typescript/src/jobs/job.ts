@@ -218,6 +218,8 @@ export interface Subscription {
    * - For a queue of notices, these are the tasks that another program runs, and for which this one has failure hooks.
    */
   readonly tasks?: readonly string[];
+  /** The handler for every message that no task takes. */
+  readonly fallback?: Handler;
   /** Maps each alias of a task to its current name. */
   readonly aliases?: ReadonlyMap<string, string>;
   /** For a queue of failure notices (see notices.ts): the name of the queue whose jobs they report. */

@@ -18,6 +18,7 @@ export interface Description {
   readonly queues: readonly {
     readonly name: string;
     readonly tasks: readonly string[];
+    readonly fallback?: true;
     readonly slots: number;
     readonly failedInARow: number;
   }[];

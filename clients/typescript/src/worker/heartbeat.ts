@@ -32,7 +32,8 @@ export function describeSlots(pools: readonly Pool[], turns: Turns): Omit<Descri
     queues: [...tasks].map(([name, names]) => {
       const own = poolsOf(({ queue }) => queue === name);
       const failedInARow = Math.max(...own.map(({ endings }) => endings.failedInARow));
-      return { name, tasks: names, slots: slotsOf(own), failedInARow };
+      const fallback = own.some(({ subscription }) => subscription.fallback) || undefined;
+      return { name, tasks: names, fallback, slots: slotsOf(own), failedInARow };
     }),
   };
 }

@@ -28,8 +28,9 @@ BEGIN
     IF k.shared IS DISTINCT FROM (q.ordering = 'none') THEN
         RETURN NULL;
     END IF;
-    SELECT r.ctid, r.partition_id, r.offsets, r.lease, r.visible_at, r.first_at, r.attempts
-    INTO v_row, v_run.partition_id, v_run.offsets, v_run.lease, v_run.visible_at, v_run.first_at, v_run.attempts
+    SELECT r.ctid, r.partition_id, r.offsets, r.lease, r.visible_at, r.first_at, r.attempts, r.charged_at
+    INTO v_row, v_run.partition_id, v_run.offsets, v_run.lease, v_run.visible_at, v_run.first_at, v_run.attempts,
+         v_run.charged_at
     FROM queen.log_runs r
     WHERE r.partition_id = c.partition_id AND r.consumer_group = c.consumer_group AND r.priority = 0
       AND r.last_offset >= lower(c.offsets)

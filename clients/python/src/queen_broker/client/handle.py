@@ -263,7 +263,7 @@ class JobHandle(Generic[R]):
     ) -> JobStatus:
         """Runs a scheduled, retrying or dead job now. Raises BrokerError (409) if it cannot.
 
-        forget: The steps that a dead job runs again, with new idempotency keys.
+        forget: The steps that a dead or retrying job runs again, with new idempotency keys.
         children: Also retries the dead children of a dead job.
         restart: A dead job forgets all its steps, signals and messages. An entity keeps those
             that are unread.

@@ -105,6 +105,8 @@ class Heartbeat:
             run = set(names.get(each.source, ())) if each.source else ()
             names.setdefault(each.queue, []).extend(
                 name for name in each.handlers if name not in run)
+        with_fallback = {pool.subscription.queue for pool in self._pools
+                         if pool.subscription.fallback}
         queues: list[object] = []
         room = _MAX_TASK_BYTES
         for name, tasks in names.items():
@@ -113,6 +115,7 @@ class Heartbeat:
             listed = tasks[:bisect(sizes, room)]
             room -= sizes[len(listed) - 1] if listed else 0
             queues.append({"name": name, "tasks": listed, "moreTasks": len(listed) < len(tasks),
+                           **({"fallback": True} if name in with_fallback else {}),
                            **self._load(name)})
         return queues
 
