@@ -175,6 +175,36 @@ class History(Case):
         queue.cancel()
         self.assertEqual(column(rows(queue), "state")[3:], ["failed", "dead", "cancelled", "dead"])
 
+    def test_a_seek_invents_no_attempt(self) -> None:
+        queue = Queue(broker)
+        broker.ack(queue.start(), "failed", delayMs=0)
+        approval(queue.take())
+        queue.signal("yes")
+        broker.ack(queue.take())
+        queue.seek(timestamp="2000-01-01T00:00:00Z")
+        broker.ack(queue.take())
+        self.assertEqual(outline(queue)[-3:],
+                         [("Job", "completed"), ("Attempt 2 after seek", "completed"), ("Job", "completed")])
+
+    def test_a_command_does_not_move_the_attempt_that_it_has_hastened(self) -> None:
+        queue = Queue(broker)
+        message = queue.start()
+        broker.step(message, "save", name="charge", kind="attempt", value={"message": "declined"}, attempts=1,
+                    delayMs=HOUR)
+        broker.step(message, "await", suspend=True, waits=[], delayMs=HOUR)
+        self.assertRegex(broker.ctl("jobs", "show", queue.name, "j").stdout, "error of charge +declined")
+        retry(queue)
+        broker.ack(queue.take())
+        self.assert_has(rows(queue)[1], name="Attempt 1", startedAt=queue.job()["startedAt"])
+
+    def test_the_loser_of_a_race_has_ended(self) -> None:
+        queue = Queue(broker)
+        broker.step(queue.start(), "await", suspend=True, waits=[{"name": each, "signals": [each]} for each in "ab"])
+        queue.signal("a")
+        approval(queue.take())
+        steps = {row["name"]: row for row in rows(queue)}
+        self.assert_has(steps["b"], state="abandoned", signals=None, endedAt=steps["a"]["endedAt"])
+
     def test_every_fan_out_shows_its_dead_and_unfinished_children_first(self) -> None:
         parents, children = Queue(broker), Queue(broker)
         message = parents.start()

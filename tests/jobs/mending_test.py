@@ -42,11 +42,11 @@ class Forget(Case):
         self.assert_mended(queue)
 
     def test_while_it_waits_for_the_retry_of_a_step(self) -> None:
-        for names in [], ["charge"]:
+        for names, waits in ([], []), (["charge"], []), ([], [{"name": "other", "signals": ["other"]}]):
             queue, message = with_signal()
             broker.step(message, "save", name="charge", kind="attempt", value={}, attempts=1, delayMs=HOUR)
-            broker.step(message, "await", suspend=True, waits=[], delayMs=HOUR)
-            self.assert_has(queue.job(), stepFailures=1)
+            broker.step(message, "await", suspend=True, waits=waits, delayMs=HOUR)
+            self.assertIn("without these options", forget(queue, restart=True)[1]["error"])
             self.assertEqual(forget(queue, "approval", *names)[0], 200)
             self.assertEqual(queue.take()["jobId"], "j")
             self.assertEqual(queue.steps(), {})
@@ -151,8 +151,18 @@ class Orphans(Case):
             self.assertIsNone(self.an_hour_later(queue), fields)
 
 
-class UntrackedReplays(Case):
-    def test_a_job_that_dies_again_counts_once(self) -> None:
+class CountsOnce(Case):
+    def test_a_dead_job_that_a_seek_runs_again_loses_its_old_dead_letter(self) -> None:
+        queue = Queue(broker)
+        for job in "abc":
+            broker.ack(queue.start(job), "dlq", error="first")
+        queue.seek(timestamp="2000-01-01T00:00:00Z")
+        broker.ack(queue.take(), "dlq", error="second")
+        broker.ack(queue.take())
+        broker.wait(queue.take(), "go")
+        self.assertEqual([(each["jobId"], each["errorMessage"]) for each in queue.dead_letters()], [("a", "second")])
+
+    def test_an_untracked_job_that_dies_again_after_its_replay(self) -> None:
         queue, customer = Queue(broker), unique()
         for _ in range(10):
             queue.push(None, payload={"task": "t", "args": {"customer": customer}})

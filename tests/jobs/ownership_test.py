@@ -99,7 +99,9 @@ class GivenUp(Case):
             with broker.session("begin; select pg_advisory_xact_lock(queen._lock_number('job_checks'));"):
                 broker.ack(family.payments.take(), "dlq")
                 family.payments.seek(**START)
-                broker.ack(family.payments.take(), "dlq")
+                # The second death deletes the first dead letter unless that is locked.
+                with broker.session("begin; select count(*) from (select from queen.log_dlq for update) l;"):
+                    broker.ack(family.payments.take(), "dlq")
                 if is_replayed:  # the other one stays at the old message
                     broker.post(family.payments.job_path("c") + "/retry")
                     broker.ack(family.payments.take(), "dlq")

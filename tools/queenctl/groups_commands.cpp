@@ -131,8 +131,13 @@ std::string describe_dropped(json::Value deletion) {
 Result<void> confirm_seek(Session& session, const std::string& queue_path,
                           const std::string& body) {
     const auto preview = ask_quietly(session, "POST", queue_path + "/seek-preview", {}, body);
-    if (!preview) { // a seek may place a group before its first pop, and reports its own errors
-        return preview.error().code == Errc::not_found ? Result<void>() : fail(preview.error());
+    if (!preview && preview.error().code == Errc::not_found) {
+        // A seek may place a group before its first pop.
+        return warn_and_confirm(session, "the queue, the partition or the group does not exist; "
+                                         "a seek creates a missing group");
+    }
+    if (!preview) {
+        return fail(preview.error());
     }
     const json::Value counts = preview->document.root();
     const auto skipped = counts["skipped"].integer().value_or(0);
@@ -248,6 +253,10 @@ Result<Exit> seek(Session& session) {
     }
     if (!arguments.has("to-end") && !arguments.has("time") && !arguments.has("offset")) {
         return fail(Errc::invalid_argument, "specify --to-end, --time TIME or --offset N");
+    }
+    if (arguments.words()[0] == "(default)") { // as lists show it
+        return fail(Errc::invalid_argument,
+                    "the name of the default group is " + std::string(kQueueModeGroup));
     }
     std::string body;
     json::Writer writer(body);

@@ -61,6 +61,12 @@ void add_steps(Session& session, TextTable& table) {
     for (std::size_t i = 0; i < root["uncertain"].size(); ++i) {
         table.add({"uncertain " + to_plain(root["uncertain"].at(i)), "may have had its effect"});
     }
+    for (std::size_t i = 0; i < root["pending"].size(); ++i) {
+        if (const json::Value step = root["pending"].at(i); step["kind"].string() == "attempt") {
+            table.add({"error of " + to_plain(step["name"]),
+                       error_cell(session, step["value"]["message"])});
+        }
+    }
 }
 
 void print_job(Session& session, const Reply& reply) {
@@ -140,10 +146,11 @@ Result<Exit> post_to_job(Session& session, const char* route) {
     return reply.transform([&](const Reply& sent) {
         const bool stored = sent.document.root()["stored"].boolean() == true;
         if (!session.json()) {
-            session.terminal.out
-                << (stored
-                        ? "sent\n"
-                        : "not sent: the job has this signal already, or its wait has timed out\n");
+            session.terminal.out << (stored
+                                         ? "sent\n"
+                                         : "not sent: the job has this signal already, or its wait "
+                                           "has timed out. To replace it, first run queenctl jobs "
+                                           "retry with --forget and the name of the wait\n");
         }
         return stored ? Exit::ok : Exit::failed;
     });

@@ -34,6 +34,7 @@ std::string history_details(const Session& session, json::Value row) {
     add("for ", joined(names_in(row["signals"]), " or "));
     add("for ", joined(names_in(row["topics"]), " or "));
     add("until ", to_plain(row["until"]));
+    add("failed attempts: ", to_plain(row["attempts"]));
     add("took ", to_plain(row["took"]));
     add("", joined(names_in(row["steps"]), ", "));
     add("on ", to_plain(row["worker"]));
@@ -75,6 +76,7 @@ void print_history(Session& session, json::Value history) {
 
 std::string describe_unexpected_signal(json::Value history, std::string_view name) {
     std::vector<std::string> awaited;
+    bool is_topic = false;
     for (std::size_t i = 0; i < history["rows"].size(); ++i) {
         const json::Value row = history["rows"].at(i);
         const bool ends_sleep = row["state"].string() == "sleeping" && row["name"].string() == name;
@@ -82,9 +84,14 @@ std::string describe_unexpected_signal(json::Value history, std::string_view nam
             return "";
         }
         std::ranges::copy(names_in(row["signals"]), std::back_inserter(awaited));
+        is_topic = is_topic || std::ranges::contains(names_in(row["topics"]), name);
     }
     if (std::ranges::contains(awaited, name)) {
         return "";
+    }
+    if (is_topic) {
+        return "the signal is stored, but the job waits for a message with this topic; "
+               "queenctl jobs send sends one";
     }
     return "the signal is stored, but no wait expects it yet; the job waits for " +
            (awaited.empty() ? "no signal" : printable(joined(awaited, " or ")));

@@ -25,6 +25,7 @@ const parse = (at?: string | null) => (at ? Date.parse(at) : undefined);
 
 function valueOf({ kind, name, state, endedAt }: HistoryRow, listing?: Listing) {
   if (kind !== 'step' || !listing) return undefined;
+  if (state === 'retrying') return listing.pending.find((step) => step.name === name)?.value;
   if (state === 'signal_not_taken') return listing.signals.find((signal) => signal.name === name)?.value;
   if (state === 'unread_message')
     return listing.messages?.find(({ topic, at }) => topic === name && at === endedAt)?.value;
@@ -46,8 +47,8 @@ function summarize(row: HistoryRow, value: unknown) {
   if (state === 'interrupted') return 'It may have had its effect.';
   if (state === 'no_end_recorded') return 'Its lease expired, or its worker gave it back.';
   if (state === 'not_shown') return 'The tab Children lists them.';
-  if (state === 'caught_failure' || state === 'value_not_stored')
-    return <ErrorSummary error={(value as { message?: string } | undefined)?.message?.toString()} />;
+  if (['caught_failure', 'value_not_stored', 'retrying'].includes(state) && value)
+    return <ErrorSummary error={(value as { message?: string }).message?.toString()} />;
   if (value === undefined) {
     const wait = describeWait(row);
     return wait && <span class="wrap">{wait}</span>;

@@ -5,6 +5,7 @@ import { navigate } from '../lib/router';
 import { v1 } from '../lib/url';
 import { Action } from '../ui/dialog';
 import { Check, Field, type Values } from '../ui/form';
+import type { JobWithHistory } from './job-history';
 import { stateOf, UNFINISHED, type JobDetail } from './job-model';
 import { SendSignal } from './job-signal';
 import { StepsToForget } from './steps-to-forget';
@@ -25,10 +26,11 @@ export function FindJob({ queue }: { queue: string }) {
   );
 }
 
-function Retry({ job }: { job: JobDetail }) {
+function Retry({ job }: { job: JobWithHistory }) {
   const { queue, jobId, children, compensation, givenUpBy } = job;
   const isPostponed = job.state === 'waiting' && !!job.runAt;
-  const state = job.stepFailures || isPostponed ? 'retrying' : stateOf(job);
+  const retriesStep = job.suspended && job.history.rows.some((row) => row.kind === 'step' && row.state === 'retrying');
+  const state = retriesStep || isPostponed ? 'retrying' : stateOf(job);
   const undoing =
     compensation === 'compensating' && job.hookState !== 'dead' ? 'A failure hook is undoing its steps' : undefined;
   const obstacle = job.hasDeadLetter === false ? 'The job has no dead letter, so nothing can run it again' : undoing;
@@ -74,7 +76,7 @@ function Retry({ job }: { job: JobDetail }) {
   );
 }
 
-export function JobActions({ job }: { job: JobDetail }) {
+export function JobActions({ job }: { job: JobWithHistory }) {
   const { queue, jobId, state } = job;
   const mayRun = UNFINISHED.includes(state) || (state === 'dead' && !job.staysDead);
   async function cancel() {

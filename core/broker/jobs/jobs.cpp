@@ -166,14 +166,13 @@ std::unexpected<Error> reject_retry(const std::string& state) {
     }
     if (state == "suspended") {
         return fail(Errc::conflict,
-                    refusal + "send the signal or message that it waits for, or cancel it");
+                    refusal + "send the signal or message that it waits for, or cancel it. A "
+                              "signal with the name of a sleep ends that sleep");
     }
     if (state == "scheduled" || state == "waiting" || state == "retrying") {
-        return fail(Errc::conflict,
-                    "this job is " + state +
-                        ". Only a dead job takes children, restart and force, "
-                        "and forget also needs one that is dead or waits for a retry. Retry it "
-                        "without these options, or cancel it");
+        return fail(Errc::conflict, "this job is " + state +
+                                        ", and only one that is dead or waits for a retry can "
+                                        "forget steps; repeat this once it has failed");
     }
     if (state == "expired") {
         return fail(Errc::conflict, "the job's lease has expired, and its worker may still save "

@@ -36,7 +36,8 @@ Task<Result<std::string>> repair_job(Engine& engine, JobName job, const JobRepai
     if (!found) {
         co_return no_such_job();
     }
-    if (found->state == "cancelled") { // unlike a dead job that was cancelled, it is final
+    // Unlike a dead job that was cancelled, these are final.
+    if (found->state == "cancelled" || found->state == "completed" || found->state == "removed") {
         co_return reject_retry(found->state);
     }
     QUEEN_CHECK(check_may_run_again(found->state, job.id));
@@ -46,7 +47,9 @@ Task<Result<std::string>> repair_job(Engine& engine, JobName job, const JobRepai
     }
     if (found->state != "dead") {
         if (repair.children || repair.restart || repair.force) {
-            co_return reject_retry(found->state);
+            co_return fail(Errc::conflict,
+                           "only a dead job takes children, restart and force, and this one is " +
+                               found->state + "; retry it without these options, or cancel it");
         }
         QUEEN_RETURN(mend_waiting_job(engine, job, repair.forget));
     }

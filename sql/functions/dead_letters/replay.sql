@@ -49,7 +49,7 @@ BEGIN
            OR p_may_follow AND NOT EXISTS (SELECT FROM queen._consuming_groups(q.id));
 END $$;
 
--- The job that a dead letter would run again. A job that dies again after a seek has several dead letters, and the
+-- The job that a dead letter would run again. A job that dies again after a seek may have several, and the
 -- others stay at its old message when one is replayed.
 CREATE OR REPLACE FUNCTION queen._job_behind(l queen.log_dlq) RETURNS queen.jobs
 LANGUAGE plpgsql STABLE AS $$

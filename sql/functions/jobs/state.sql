@@ -66,7 +66,7 @@ BEGIN
     RETURN (SELECT l.id FROM queen._dead_letters_at(j.partition_id, j."offset") l WHERE j.outcome = 'dead' LIMIT 1);
 END $$;
 
--- All dead letters of some jobs, in the order in which they are locked. A job that dies again after a seek has several.
+-- All dead letters of some jobs, in the order in which they are locked. After a seek, a job may have several.
 CREATE OR REPLACE FUNCTION queen._dead_letters_of(p_jobs queen.jobs[]) RETURNS uuid[]
 LANGUAGE plpgsql STABLE AS $$
 BEGIN

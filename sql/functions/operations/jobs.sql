@@ -31,7 +31,7 @@ BEGIN
     IF dead_letter IS NOT NULL AND queen._replay_obstacle(v_job) IS NULL THEN
         v_job := queen._lift_cancellation(v_job);
     END IF;
-    state := CASE WHEN queen._step_failures(v_job) > 0 THEN 'scheduled'
+    state := CASE WHEN queen._retries_step(v_job) THEN 'scheduled'
                   ELSE queen._listed_state(v_job, (queen._job_status(v_job)).state) END;
     IF (queen._retry_now(v_queue, ARRAY[v_job])).o_count > 0 THEN
         SELECT k.name, k.id INTO partition, partition_id FROM queen.log_partition_keys k
@@ -58,7 +58,7 @@ BEGIN
     obstacle := CASE
         WHEN v_status.state IN ('retrying', 'waiting') AND (v_status.run).state = 'released' THEN NULL
         WHEN v_status.state = 'retrying' THEN 'expired'  -- its worker can still save steps
-        WHEN v_status.state = 'scheduled' AND queen._step_failures(v_job) > 0
+        WHEN v_status.state = 'scheduled' AND queen._retries_step(v_job)
         THEN (SELECT 'waiting' FROM queen._job_timer(v_queue, v_job) t WHERE t.claim_token IS NOT NULL)
         ELSE queen._listed_state(v_job, v_status.state) END;
     unknown := CASE WHEN obstacle IS NULL THEN queen._unknown_step(v_job, p_names) END;
@@ -171,8 +171,7 @@ LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM queen._note_command(ARRAY(
         SELECT p_jobs[i] FROM generate_subscripts(p_jobs, 1) i, queen._job_status(p_jobs[i]) s
-        WHERE s.run_at > queen._clock()
-          AND CASE WHEN (p_jobs[i]).waits_for IS NULL THEN true ELSE queen._step_failures(p_jobs[i]) > 0 END),
+        WHERE s.run_at > queen._clock() AND ((p_jobs[i]).waits_for IS NULL OR queen._retries_step(p_jobs[i]))),
         'retried', '{}');
     SELECT * INTO o_count, o_partitions FROM queen._hasten_jobs(q, p_jobs);
 END $$;
@@ -188,12 +187,12 @@ BEGIN
     UPDATE queen.log_timers t SET deliver_at = least(t.deliver_at, queen._clock()), claimed_until = NULL
     WHERE t.claim_token IS NULL AND t.parked IS NULL AND t.ctid = ANY (queen._timer_rows(q, ARRAY(
         SELECT s.job FROM queen._with_states(p_jobs) s
-        WHERE s.state = 'scheduled' AND ((s.job).waits_for IS NULL OR queen._step_failures(s.job) > 0))));
+        WHERE s.state = 'scheduled' AND ((s.job).waits_for IS NULL OR queen._retries_step(s.job)))));
     GET DIAGNOSTICS o_count = ROW_COUNT;
     UPDATE queen.job_steps s SET deadline = least(s.deadline, queen._clock())
     WHERE s.kind = 'attempt'
       AND s.run_id = ANY (ARRAY(SELECT j.run_id FROM unnest(p_jobs) j
-                                WHERE j.waits_for IS NOT NULL AND queen._step_failures(j) > 0));
+                                WHERE j.waits_for IS NOT NULL AND queen._retries_step(j)));
     o_partitions := '{}';
     FOR v_at IN SELECT j.partition_id AS pid, queen._set_of(array_agg(j."offset")) AS offsets
                 FROM unnest(p_jobs) j WHERE j.partition_id IS NOT NULL GROUP BY 1 ORDER BY 1

@@ -23,10 +23,10 @@ LANGUAGE sql STABLE AS $$
     ORDER BY e.at, e.n
 $$;
 
-CREATE OR REPLACE FUNCTION queen._attempt_name(p_first integer, p_last integer, p_is_retry boolean) RETURNS text
+CREATE OR REPLACE FUNCTION queen._attempt_name(p_first integer, p_last integer, p_after text) RETURNS text
 LANGUAGE sql STABLE AS $$
     SELECT CASE WHEN p_first < p_last THEN format('Attempts %s to %s', p_first, p_last)
-                ELSE concat('Attempt', ' ' || p_last) END || CASE WHEN p_is_retry THEN ' after retry' ELSE '' END
+                ELSE concat('Attempt', ' ' || p_last) END || coalesce(' after ' || p_after, '')
 $$;
 
 -- The worker that has last written to a job's log in an attempt.
@@ -49,30 +49,34 @@ DECLARE
     v_first    timestamptz := least(j.started_at, p_run.first_at);
     v_start    timestamptz := CASE WHEN p_run.state IS NULL THEN j.attempt_at ELSE queen._attempt_start(j, p_run) END;
     v_next     integer := CASE WHEN p_history -> 'omitted' = '0' THEN 1 END;
-    v_last_end timestamptz;
-    v_is_retry boolean := false;
+    v_last_end timestamptz;  -- of an attempt or of the job
+    v_after    text;         -- what has made a finished job run again
+    v_is_over  boolean := false;
     e          record;
 BEGIN
     FOR e IN SELECT * FROM queen._events_in(p_history, j.errors) LOOP
         IF e.attempt > v_next THEN
             at := coalesce(v_last_end, (p_history ->> 'startedAt')::timestamptz, j.created_at);
-            shown := queen._history_row('attempt', queen._attempt_name(v_next, e.attempt - 1, v_is_retry),
+            shown := queen._history_row('attempt', queen._attempt_name(v_next, e.attempt - 1, v_after),
                                         'no_end_recorded', NULL, NULL);
             RETURN NEXT;
         END IF;
         IF e.attempt IS NOT NULL THEN
             at := coalesce(e.started_at, v_last_end, (p_history ->> 'startedAt')::timestamptz, v_first, e.at);
-            shown := queen._history_row('attempt', queen._attempt_name(e.attempt, e.attempt, v_is_retry), e.kind,
+            shown := queen._history_row('attempt', queen._attempt_name(e.attempt, e.attempt, v_after), e.kind,
                                         e.started_at, e.at, e.facts);
             RETURN NEXT;
             v_next := greatest(v_next, e.attempt + 1);
         END IF;
+        -- A seek leaves no event, and the numbers of the attempts need not begin again after it.
         IF e.kind IN ('dead', 'completed', 'removed') THEN
-            v_next := 1;
-            v_is_retry := true;
+            SELECT NULL, 'seek', true, e.at INTO v_next, v_after, v_is_over, v_last_end;
+        ELSIF e.kind = 'retried' AND v_is_over THEN
+            SELECT 1, 'retry', false, e.at INTO v_next, v_after, v_is_over, v_last_end;
+        ELSIF e.attempt IS NOT NULL THEN
+            SELECT false, e.at INTO v_is_over, v_last_end;
         END IF;
         at := e.at;
-        v_last_end := CASE WHEN e.kind <> 'cancelled' THEN e.at ELSE v_last_end END;
         CONTINUE WHEN e.kind IN ('failed', 'postponed');
         shown := CASE WHEN e.kind IN ('retried', 'forgot', 'cancelled')
                       THEN queen._history_row('command', 'Command', e.kind, NULL, e.at, e.facts)
@@ -86,24 +90,26 @@ BEGIN
     v_start := coalesce(v_start, CASE WHEN v_number = 1 AND (v_first < v_last_end) IS NOT TRUE THEN v_first END);
     IF v_number > v_next THEN
         at := greatest(v_last_end, v_first);
-        shown := queen._history_row('attempt', queen._attempt_name(v_next, v_number - 1, v_is_retry), 'no_end_recorded',
+        shown := queen._history_row('attempt', queen._attempt_name(v_next, v_number - 1, v_after), 'no_end_recorded',
                                     NULL, NULL, queen._logging_worker(j, v_number - 1));
         RETURN NEXT;
     END IF;
     IF v_number >= v_next OR v_start > v_last_end OR p_state IN ('running', 'cancelling', 'suspended', 'completed') THEN
         at := coalesce(v_start, greatest(v_last_end, v_first));
         shown := queen._history_row(
-            'attempt', queen._attempt_name(v_number, v_number, v_is_retry),
+            'attempt', queen._attempt_name(v_number, v_number, v_after),
             CASE WHEN p_state IN ('retrying', 'waiting') AND p_run.state <> 'waiting' THEN 'no_end_recorded'
                  ELSE p_state END, v_start, p_end, queen._logging_worker(j, v_number));
         RETURN NEXT;
     END IF;
 END $$;
 
--- How a record of job_steps is shown. A pending one of a finished job has ended with it.
-CREATE OR REPLACE FUNCTION queen._step_state(s queen.job_steps, p_ended_as text) RETURNS text
+-- How a record of job_steps is shown. A pending one of a finished job has ended with it. A wait that the job's
+-- suspension leaves out has lost a race.
+CREATE OR REPLACE FUNCTION queen._step_state(s queen.job_steps, p_ended_as text, p_has_lost boolean) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN s.kind IN ('wait', 'join', 'attempt') AND p_ended_as IS NOT NULL
+    SELECT CASE WHEN p_has_lost THEN 'abandoned'
+                WHEN s.kind IN ('wait', 'join', 'attempt') AND p_ended_as IS NOT NULL
                 THEN CASE WHEN p_ended_as = 'cancelled' THEN 'cancelled' ELSE 'unfinished' END
                 WHEN s.sleeps AND s.kind = 'wait' THEN 'sleeping'
                 WHEN s.sleeps AND s.kind = 'timeout' THEN 'slept'
@@ -122,8 +128,11 @@ LANGUAGE sql STABLE AS $$
         SELECT s AS whole, s.*,
                CASE s.kind WHEN 'unread' THEN s.topic WHEN 'sent' THEN substr(s.name, 2)
                            WHEN 'interrupted' THEN substr(s.name, 2) ELSE s.name END AS shown_name,
-               s.kind IN ('wait', 'join', 'attempt') AS is_pending
-        FROM queen.job_steps s
+               s.kind IN ('wait', 'join', 'attempt') AND r.lost_at IS NULL AS is_pending, r.lost_at
+        FROM queen.job_steps s, LATERAL (
+            SELECT min(w.at) AS lost_at FROM queen.job_steps w
+            WHERE s.kind = 'wait' AND s.name <> ALL (j.awaits) AND w.run_id = s.run_id AND w.at >= s.started_at
+              AND queen._is_entry(w.kind)) r
         WHERE s.run_id = j.run_id AND s.name > '' AND s.kind NOT IN ('list', 'read', 'cancelling', 'stopping')),
     listed AS (
         SELECT * FROM records r
@@ -138,8 +147,9 @@ LANGUAGE sql STABLE AS $$
     SELECT coalesce(l.started_at, l.at), l.seq, o.name, queen._history_row(
                'step', l.shown_name,
                CASE WHEN f.name IS NOT NULL THEN 'failed'
-                    ELSE queen._step_state(l.whole, CASE WHEN p_end IS NOT NULL THEN p_state END) END,
-               l.started_at, CASE WHEN l.is_pending THEN p_end ELSE l.at END, jsonb_build_object(
+                    ELSE queen._step_state(l.whole, CASE WHEN p_end IS NOT NULL THEN p_state END,
+                                           l.lost_at IS NOT NULL) END,
+               l.started_at, CASE WHEN l.is_pending THEN p_end ELSE coalesce(l.lost_at, l.at) END, jsonb_build_object(
                    'parent', l.parent, 'attempts', l.attempts, 'took', coalesce(l.signal, CASE
                        WHEN l.kind = 'message' THEN l.topic END),
                    'signals', CASE WHEN l.is_pending AND NOT l.sleeps THEN nullif(l.signals, '{}') END,

@@ -30,6 +30,10 @@ BEGIN
         -- The job's row may be gone by the time that a broker takes the notice.
         PERFORM queen._revoke_notice(queen._ending(OLD.partition_id, OLD."offset", NULL, NULL));
     END IF;
+    IF OLD.outcome = 'dead' AND (v_outcome IN ('completed', 'dead') AND NEW.finished_at > OLD.finished_at
+                                 OR v_outcome IS NULL AND NEW.timer_key IS NOT NULL) THEN
+        PERFORM queen._delete_outdated_letters(OLD, coalesce(NEW.attempt_at, NEW.finished_at));
+    END IF;
     IF OLD.blocks IS NOT NULL THEN
         PERFORM queen._make_due(OLD.queue_id, k) FROM unnest(OLD.blocks) k;
     END IF;
@@ -53,6 +57,17 @@ BEGIN
         WHERE c.run_id = OLD.run_id AND v_outcome <> 'dead' LIMIT 1;
     END IF;
     RETURN NULL;
+END $$;
+
+-- Deletes the dead letters of a job that a seek has run again since p_start, whose replay would run it once more. Dead
+-- letters come first in the lock order, so it skips one that is locked.
+CREATE OR REPLACE FUNCTION queen._delete_outdated_letters(j queen.jobs, p_start timestamptz) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    DELETE FROM queen.log_dlq l WHERE l.id = ANY (ARRAY(
+        SELECT o.id FROM queen._dead_letters_at(j.partition_id, j."offset") d,
+             LATERAL (SELECT o.id FROM queen.log_dlq o WHERE o.id = d.id AND o.failed_at < p_start
+                      FOR UPDATE SKIP LOCKED) o));
 END $$;
 
 CREATE OR REPLACE FUNCTION queen._is_open_join(p_uid uuid, p_step text) RETURNS boolean

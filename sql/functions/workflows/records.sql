@@ -133,3 +133,11 @@ LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN (SELECT s.attempts FROM queen._step(j.run_id, j.waits_for) s WHERE s.kind = 'attempt' AND j.outcome IS NULL);
 END $$;
+
+-- Whether a suspended job waits to retry a step, perhaps beside other waits.
+CREATE OR REPLACE FUNCTION queen._retries_step(j queen.jobs) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN j.waits_for IS NOT NULL AND j.outcome IS NULL
+           AND EXISTS (SELECT FROM queen.job_steps s WHERE s.run_id = j.run_id AND s.kind = 'attempt');
+END $$;

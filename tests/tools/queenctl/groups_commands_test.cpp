@@ -126,8 +126,12 @@ TEST(GroupsCommands, SeekSaysWhereItWent) {
               "/api/v1/consumer-groups/g/queues/a%20b/partitions/p%2F1/seek");
     EXPECT_EQ(server.seen().at(3).body, R"({"timestamp":"2026-11-03T09:15:27"})");
     EXPECT_EQ(server.seen().at(2).body, R"({"partition":"p/1","timestamp":"2026-11-03T09:15:27"})");
-    EXPECT_EQ(two_words(server, {"groups", "seek", "g", "q", "--partition", "x", "--to-end"}).err,
-              "queenctl groups seek: the broker returned 404: Partition not found\n");
+    EXPECT_EQ(
+        two_words(server, {"groups", "seek", "g", "q", "--partition", "x", "--to-end"}).err,
+        "warning: the queue, the partition or the group does not exist; a seek creates a "
+        "missing group\nqueenctl groups seek: the broker returned 404: Partition not found\n");
+    EXPECT_THAT(two_words(server, {"groups", "seek", "(default)", "q", "--to-end"}).err,
+                HasSubstr("__QUEUE_MODE__"));
 }
 
 TEST(GroupsCommands, DeleteAndSubscriptionSayWhatTheyDid) {
