@@ -83,7 +83,7 @@ class Row:
 
 
 def _analyze(database: Server) -> None:
-    """After a small run, many tables are empty, and keep those statistics during the larger ones."""
+    """After a small run, many tables are empty, and keep those statistics for the larger."""
     with psycopg.connect(database.url, autocommit=True) as connection:
         connection.execute("ANALYZE")
 
@@ -111,7 +111,8 @@ def _use(command: list[str], feature: Feature, broker: Server, database: Server)
 
 
 def _fill(broker: Server, queue: str, size: int) -> None:
-    call(broker, "POST", "configure", {"queue": queue, "options": {"ordering": "none", "keyed": True}})
+    call(broker, "POST", "configure",
+         {"queue": queue, "options": {"ordering": "none", "keyed": True}})
     for is_dead in (True, False):
         for first in range(0, size, 1000):
             numbers = range(first, min(first + 1000, size))
@@ -122,7 +123,8 @@ def _fill(broker: Server, queue: str, size: int) -> None:
                 popped = call(broker, "GET", f"pop/queue/{queue}/partition/dead?batch=1000")
                 call(broker, "POST", "ack/batch", {"acknowledgments": [
                     {"status": "dlq", **{name: each[name] for name in (
-                        "transactionId", "partitionId", "leaseId")}} for each in popped["messages"]]})
+                        "transactionId", "partitionId", "leaseId")}}
+                    for each in popped["messages"]]})
 
 
 def _commands(queenctl: Path, broker: Server, database: Server) -> Iterator[Row]:
@@ -147,8 +149,8 @@ def _commands(queenctl: Path, broker: Server, database: Server) -> Iterator[Row]
 
 
 def report(queenctl: Path, broker: Server, database: Server, only: str | None, match: str) -> None:
-    languages = {"python": [sys.executable, str(PYTHON_WORKERS / "width.py")],
-                 "typescript": ["node", str(NODE_WORKERS / "width.mjs")]}
+    languages = {"python": [sys.executable, str(PYTHON_WORKERS / "features.py")],
+                 "typescript": ["node", str(NODE_WORKERS / "features.mjs")]}
     rows = [Row(f"{language} {feature.name}", feature, _use(command, feature, broker, database))
             for language, command in languages.items() if only in (None, language)
             for feature in LIBRARY if match in feature.name]

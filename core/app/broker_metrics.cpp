@@ -53,7 +53,7 @@ std::string BrokerMetrics::prometheus(const broker::ClusterMetrics* cluster) con
     collect_statements(page, parts_.statements);
     collect_front(page, parts_.front());
     parts_.limits(page);
-    page.add(metrics::kDifferingRoutes, static_cast<double>(parts_.differing_routes()));
+    collect_cluster_routes(page, parts_.differing_routes());
     return page.text();
 }
 

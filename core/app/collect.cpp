@@ -537,4 +537,8 @@ void collect_limits(metrics::Page& page, const store::DiskGuard::Status& disk,
     page.add(metrics::kLogDropped, static_cast<double>(dropped_log_lines));
 }
 
+void collect_cluster_routes(metrics::Page& page, std::size_t differing) {
+    page.add(metrics::kDifferingRoutes, static_cast<double>(differing));
+}
+
 } // namespace queen::app

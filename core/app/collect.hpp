@@ -71,4 +71,6 @@ void collect_front(metrics::Page& page, const http::FrontStatistics& front);
 void collect_limits(metrics::Page& page, const store::DiskGuard::Status& disk,
                     std::int64_t response_bytes, std::uint64_t dropped_log_lines);
 
+void collect_cluster_routes(metrics::Page& page, std::size_t differing);
+
 } // namespace queen::app

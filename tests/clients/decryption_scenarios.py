@@ -46,7 +46,7 @@ class DuringAnAttempt(KeyScenario):
         item = (200, {}, {"results": [{"status": "lost", **UNDECRYPTABLE}]})
         cases = [(step("a"), "steps", [whole]), (step("a"), "steps", [item]),
                  (wait("w", 0), "steps", [item]), (wait("w", 1), "steps", [whole]),
-                 (children("c", 1, outcomes=True), "jobs", itertools.repeat(
+                 (children("c", 2, outcomes=True), "jobs", itertools.repeat(
                      lambda _: whole if "/children?" in self.proxy.paths[-1] else None))]
         for count, (task, (operation, route, faults)) in enumerate(
                 itertools.product(("workflow", "task"), cases), 1):

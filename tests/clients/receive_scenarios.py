@@ -24,7 +24,7 @@ class Wakes(FlowScenario):
         for n, topic in enumerate(["add", "add", "pay"]):
             flow.call("send", topic, n)
         flow.signal("go")
-        eventually(lambda: flow.status()["unreadMessages"] == 2)
+        eventually(lambda: self.app.broker.job(flow.queue, flow.id)["unreadMessages"] == 2)
         [path] = {path for path in proxy.paths if f"{flow.id}/steps" in path}
         listing = self.app.broker.call(path.removeprefix("/api/v1/"))
         self.assertEqual((listing["unread"], listing.get("messages")), ({"add": 1, "pay": 1}, None))

@@ -279,7 +279,7 @@ class Waiting(Case):
         broker.post("/steps/children", **fence(message), name="rows", items=[queue.item("child")])
         broker.ack(queue.take(), "dlq", error="\x1b[2Jbroken")
         broker.wait(message, "go")
-        for arguments, pattern in [(["show"], r"(?s)waitsFor +go.*first.*1 of 1"),
+        for arguments, pattern in [(["show"], r"(?s)waitsFor +go.*first.*rows +children .*1 dead"),
                                    (["children", "rows"], r"child.* dead .*broken")]:
             text = broker.ctl("jobs", arguments[0], queue.name, "j", *arguments[1:]).stdout
             self.assertRegex(text, pattern)

@@ -377,8 +377,8 @@ TEST_F(GroupsProperty, CursorsAndFiguresAreThoseOfTheModel) {
 TEST_F(GroupsProperty, EveryBrokenVariantIsFalsified) {
     const Mutation mutations[] = {
         // K48: what was stored at that very moment is skipped, or more than asked for is moved
-        {"_seek", "p_at - interval '1 microsecond'", "p_at"},
-        {"_seek", "p.newest_at < p_at THEN", "p.newest_at <= p_at THEN"},
+        {"_seek_target", "p_at - interval '1 microsecond'", "p_at"},
+        {"_seek_target", "p.newest_at < p_at THEN", "p.newest_at <= p_at THEN"},
         {"_seek", "ARRAY[v_pid]", "ARRAY(SELECT id FROM queen.log_partitions)"},
         // old leases live on
         {"_reposition", "worker_id = NULL, lease_expires_at = NULL",
@@ -386,7 +386,7 @@ TEST_F(GroupsProperty, EveryBrokenVariantIsFalsified) {
         // missing cursors stay missing
         {"_seek", "FROM unnest(v_new)", "FROM unnest(v_new[:0])"},
         // what retention took is sought
-        {"_seek", "microsecond', p.log_start - 1,", "microsecond', -1,"},
+        {"_seek_target", "microsecond', p.log_start - 1,", "microsecond', -1,"},
         // the scan goes on to look at what was written lately
         {"_seek", "DELETE FROM queen.consumer_watermarks w",
          "DELETE FROM queen.consumer_watermarks w USING (SELECT 1 WHERE false) f"},

@@ -44,6 +44,12 @@ class Cluster(OwnBrokers):
     def pairs_after_serving(self):
         return sum(group["pairs"] for group in self.serve()["groups"])
 
+    def settled_outcome(self):
+        """The pairs that were still open can widen an interval that has only just become narrow enough."""
+        eventually(lambda: self.broker.sql("select count(*) from queen.experiment_counts") == "0")
+        eventually(lambda: results_of(self.broker) == results_of(self.others[0]) == results_of(self.others[1]))
+        return experiment_of(self.broker)["outcome"]
+
     def move_clock(self, interval):
         self.broker.sql("create or replace function queen._clock() returns timestamptz language sql volatile "
                         f"return clock_timestamp() + interval '{interval}'")
@@ -56,9 +62,7 @@ class Cluster(OwnBrokers):
             broker.stop()
             broker.start()
             self.assertGreater(experiment_of(broker)["groups"][0]["pairs"], pairs)
-        eventually(lambda: self.serve()["outcome"] == "a", costly=True)
-        eventually(lambda: self.broker.sql("select count(*) from queen.experiment_counts") == "0")
-        eventually(lambda: results_of(self.broker) == results_of(self.others[0]) == results_of(self.others[1]))
+        eventually(lambda: self.serve()["outcome"] == "a" and self.settled_outcome() == "a", costly=True)
         self.assertIn("policy misses gold/*:p50=150ms for gold/initech", experiment_of(self.others[1])["verdict"])
         self.assertEqual(experiment_of(self.others[1])["startedAt"], started)
         self.assertEqual(self.broker.sql("select count(*) from queen.experiment_totals"), "1")

@@ -223,6 +223,7 @@ protected:
                                     .lag = {}};
         collect_front(page, front);
         collect_limits(page, {.full = true, .free_bytes = 5, .reserve = 6, .rejected = 7}, 8, 9);
+        collect_cluster_routes(page, 1);
         return test::parse_exposition(page.text());
     }
 

@@ -155,6 +155,8 @@ inline const std::map<std::string, Probe>& probes() {
         {"POST /api/v1/consumer-groups/:group/subscription",
          {"", R"({"subscriptionTimestamp":"2026-01-01T00:00:00Z"})"}},
         {"POST /api/v1/consumer-groups/:group/queues/:queue/seek", {"", R"({"toEnd":true})"}},
+        {"POST /api/v1/consumer-groups/:group/queues/:queue/seek-preview",
+         {"", R"({"toEnd":true})"}},
         {"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek",
          {"", R"({"toEnd":true})"}},
         {"POST /api/v1/kv", {"", R"([{"op":"getMany","ns":"$queue","keys":["k"]}])"}},

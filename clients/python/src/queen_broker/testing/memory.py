@@ -1,7 +1,6 @@
 """The broker's rules for the steps of one job, in memory. Only the test mode uses it."""
 import itertools
 from collections import Counter
-from collections import Counter
 from collections.abc import Callable
 from operator import itemgetter
 from time import time

@@ -1,6 +1,6 @@
-"""width.py URL FEATURE SIZE...: uses one feature at each size, and stops before and after each use.
+"""features.py URL FEATURE SIZE...: uses a feature at each size, and stops around each use.
 
-A feature prepares its data, yields, and then does the work that is measured. width.mjs has the same.
+A feature prepares its data, yields, and then does the measured work. features.mjs has the same.
 """
 import asyncio
 import logging

@@ -1,5 +1,5 @@
-// width.mjs URL FEATURE SIZE...: uses one feature at each size, and stops before and after each use.
-// A feature prepares its data, and returns the work that is measured. width.py has the same.
+// features.mjs URL FEATURE SIZE...: uses one feature at each size, and stops before and after each use.
+// A feature prepares its data, and returns the work that is measured. features.py has the same.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { App, PermanentError } from 'queen-broker';
