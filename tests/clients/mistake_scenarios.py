@@ -174,7 +174,8 @@ class Fallback(ModuleScenario):
                 self.enqueue(task, "j", n=1)
                 self.assertEqual(self.finished("j")["result"], "task" if task == "known"
                                  else [task, {"task": task, "args": {"n": 1}}])
-            eventually(lambda: any(each["queues"][0].get("fallback") for each in
-                                   self.broker.call(f"workers?queue={self.escaped_queue}")["workers"]))
+            path = f"workers?queue={self.escaped_queue}"
+            eventually(lambda: any(each["queues"][0].get("fallback")
+                                   for each in self.broker.call(path)["workers"]))
             worker.terminate()
             self.assertEqual(worker.wait(60), 0)

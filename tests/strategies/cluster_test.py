@@ -6,6 +6,7 @@ from guard_test import KEYS, OwnBrokers, experiment_of
 from harness.broker import Broker
 from support.waiting import eventually
 
+# The policy spreads the waits of one key over 0 to 300 ms, so about half of them exceed the target's time.
 CONFIG = """
 server_id: %s
 plugins:
@@ -14,7 +15,7 @@ plugins:
      options: {script: 'function not_before(key) return key.name == "gold/initech" and key.oldest + 0.3 end'}}
 candidates:
   routes:
-    - {queue: exports, split: {a: fairshare, b: policy, period: 600ms, targets: ["gold/*:p50=150ms"]}}
+    - {queue: exports, split: {a: fairshare, b: policy, period: 600ms, targets: ["gold/*:p90=150ms"]}}
 """
 PARTIAL = "throughput is not compared"
 
@@ -44,12 +45,6 @@ class Cluster(OwnBrokers):
     def pairs_after_serving(self):
         return sum(group["pairs"] for group in self.serve()["groups"])
 
-    def settled_outcome(self):
-        """The pairs that were still open can widen an interval that has only just become narrow enough."""
-        eventually(lambda: self.broker.sql("select count(*) from queen.experiment_counts") == "0")
-        eventually(lambda: results_of(self.broker) == results_of(self.others[0]) == results_of(self.others[1]))
-        return experiment_of(self.broker)["outcome"]
-
     def move_clock(self, interval):
         self.broker.sql("create or replace function queen._clock() returns timestamptz language sql volatile "
                         f"return clock_timestamp() + interval '{interval}'")
@@ -62,15 +57,17 @@ class Cluster(OwnBrokers):
             broker.stop()
             broker.start()
             self.assertGreater(experiment_of(broker)["groups"][0]["pairs"], pairs)
-        eventually(lambda: self.serve()["outcome"] == "a" and self.settled_outcome() == "a", costly=True)
-        self.assertIn("policy misses gold/*:p50=150ms for gold/initech", experiment_of(self.others[1])["verdict"])
+        eventually(lambda: self.serve()["verdict"].startswith("fairshare is better: policy misses"), costly=True)
+        eventually(lambda: self.broker.sql("select count(*) from queen.experiment_counts") == "0")
+        eventually(lambda: results_of(self.broker) == results_of(self.others[0]) == results_of(self.others[1]))
+        self.assertIn("policy misses gold/*:p90=150ms for gold/initech", experiment_of(self.others[1])["verdict"])
         self.assertEqual(experiment_of(self.others[1])["startedAt"], started)
         self.assertEqual(self.broker.sql("select count(*) from queen.experiment_totals"), "1")
 
     def test_a_changed_route_starts_from_zero_and_the_old_results_expire(self):
         eventually(self.pairs_after_serving)
         for broker in self.all:
-            self.edit_and_reload(broker, "p50=150ms", "p50=160ms")
+            self.edit_and_reload(broker, "p90=150ms", "p90=160ms")
             self.assertEqual(experiment_of(broker)["groups"], [])
         self.assertEqual(self.broker.sql("select count(*) from queen.experiments"), "2")
         started = experiment_of(self.broker)["startedAt"]

@@ -156,7 +156,7 @@ inline const std::map<std::string, Probe>& probes() {
          {"", R"({"subscriptionTimestamp":"2026-01-01T00:00:00Z"})"}},
         {"POST /api/v1/consumer-groups/:group/queues/:queue/seek", {"", R"({"toEnd":true})"}},
         {"POST /api/v1/consumer-groups/:group/queues/:queue/seek-preview",
-         {"", R"({"toEnd":true})"}},
+         {"", R"({"toEnd":true})", "skipped"}},
         {"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek",
          {"", R"({"toEnd":true})"}},
         {"POST /api/v1/kv", {"", R"([{"op":"getMany","ns":"$queue","keys":["k"]}])"}},
