@@ -14,6 +14,7 @@ queen_library(pluginhost
     isolation/isolated_source.cpp
     isolation/output_log.cpp
     isolation/process.cpp
+    isolation/replies.cpp
     isolation/supervisor.cpp
     isolation/wire.cpp
     library.cpp

@@ -38,7 +38,7 @@ set_target_properties(fixture_bad_dependency PROPERTIES SKIP_BUILD_RPATH ON)
 
 queen_test(plugin_abi_test
   LABELS plugin
-  SOURCES refusal_test.cpp fault_test.cpp option_places_test.cpp
+  SOURCES refusal_test.cpp replies_test.cpp fault_test.cpp option_places_test.cpp
     $<TARGET_OBJECTS:queen_adapter_tests>
   DEPENDS queen::pluginhost)
 add_dependencies(plugin_abi_test ${QUEEN_FIXTURES} sqlscan)

@@ -20,6 +20,7 @@ endfunction()
 
 queen_fuzz(frames_fuzz queen::model)
 queen_fuzz(http_fuzz queen::http_front)
+queen_fuzz(isolation_fuzz queen::pluginhost)
 queen_fuzz(mesh_fuzz mesh_class)
 queen_fuzz(spool_fuzz queen::spool)
 queen_fuzz(sqs_form_fuzz queen::sqs_protocol)

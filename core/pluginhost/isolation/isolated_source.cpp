@@ -1,7 +1,7 @@
 #include "pluginhost/isolation/isolated_source.hpp"
 
-#include "model/names.hpp"
 #include "model/scope_keys.hpp"
+#include "pluginhost/isolation/replies.hpp"
 
 namespace queen::pluginhost::isolation {
 namespace {
@@ -96,7 +96,7 @@ Readiness IsolatedSource::peek(const Scope& scope) {
     }
     Readiness readiness;
     if (channel().ask([&](Writer& writer) { writer.message(Kind::peek, scope); },
-                      [&](Reader& reply) { readiness = reply.get<Readiness>(); })) {
+                      [&](Reader& reply) { readiness = read_readiness(reply); })) {
         remember(std::move(key), readiness);
         return readiness;
     }
@@ -131,12 +131,7 @@ plugin::Selection IsolatedSource::take(const plugin::Take& take, plugin::Names& 
         send_weights(writer, take);
         writer.message(Kind::take, number, take, take.keys != nullptr);
     };
-    const auto read = [&](Reader& reply) {
-        taken = reply.get<Taken>();
-        if (!std::ranges::all_of(taken.offers, is_partition_name, &Offer::partition)) {
-            throw ProtocolError();
-        }
-    };
+    const auto read = [&](Reader& reply) { taken = read_taken(reply, take.limit); };
     if (!channel().ask(write, read)) {
         if (number != 0) {
             channel().tell(Kind::settle, number, std::span<const plugin::Verdict>());
@@ -190,7 +185,7 @@ GuardCounters IsolatedSource::counters() {
     channel().ask([](Writer& writer) { writer.message(Kind::counters); },
                   [this](Reader& reply) {
                       const std::lock_guard lock(mutex_);
-                      latest_ = reply.get<GuardCounters>();
+                      latest_ = read_counters(reply);
                   });
     const std::lock_guard lock(mutex_);
     return sum_of(earlier_, latest_);

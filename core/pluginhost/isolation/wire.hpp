@@ -128,6 +128,9 @@ auto fields(Is<WeightRule> auto& it) {
 auto fields(Is<Taken> auto& it) {
     return std::tie(it.selection, it.has_cookie, it.offers, it.recounts, it.readiness);
 }
+auto fields(Is<GuardCounters> auto& it) {
+    return std::tie(it.faults, it.paused, it.busy, it.reseed_pages);
+}
 auto fields(Is<settings::Place> auto& it) {
     return std::tie(it.file, it.line, it.column);
 }
@@ -219,6 +222,12 @@ private:
     void fill(T& value) {
         if constexpr (std::same_as<T, bool>) {
             value = get<std::uint8_t>() != 0;
+        } else if constexpr (std::same_as<T, queen_option_type>) { // it cannot hold other values
+            const auto type = get<std::underlying_type_t<T>>();
+            if (type < QUEEN_OPTION_INT || type > QUEEN_OPTION_LIST) {
+                throw ProtocolError();
+            }
+            value = static_cast<T>(type);
         } else if constexpr (std::convertible_to<T, std::string_view>) {
             value = take(get<std::uint32_t>());
         } else if constexpr (requires { fields(value); }) {
