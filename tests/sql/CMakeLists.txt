@@ -29,6 +29,7 @@ queen_test_program(sql_test
     deliveries_test.cpp
     jobs_model_test.cpp
     jobs_plan_test.cpp
+    jobs_race_test.cpp
     delivery_limits_test.cpp
     groups_plan_test.cpp
     groups_property_test.cpp

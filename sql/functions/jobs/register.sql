@@ -58,6 +58,9 @@ BEGIN
 END $$;
 
 -- Locks the jobs that have the ids of some frames, and lists what _register_jobs must do with them. It changes nothing.
+--
+-- A job that makes a message a duplicate is not locked. A push goes through its partitions in another order than an
+-- ack does, so the two would deadlock on the rows of running jobs.
 CREATE OR REPLACE FUNCTION queen._plan_registration(
     p_queue queen.queues, p_frames queen.job_frame_v2[], p_timer text, p_now timestamptz,
     OUT o_duplicates integer[],     -- the frames whose id belongs to a job or to an earlier frame
@@ -78,9 +81,15 @@ BEGIN
         SELECT f.frame, f.job_id, f.transaction_id, l.tid, l.job
         FROM (SELECT * FROM unnest(p_frames) f ORDER BY f.job_id COLLATE "C") f
         LEFT JOIN LATERAL (SELECT j.ctid AS tid, j AS job FROM queen.jobs j
-                           WHERE j.queue_id = p_queue.id AND j.job_id = f.job_id COLLATE "C" FOR UPDATE) l ON true
+                           WHERE j.queue_id = p_queue.id AND j.job_id = f.job_id COLLATE "C" OFFSET 0) l ON true
         WHERE l.tid IS NOT NULL OR starts_with(f.transaction_id, 'dlq:')
     LOOP
+        IF p_timer IS NULL AND queen._is_unfinished((queen._job_status(v_old.job)).state) THEN
+            o_duplicates := array_append(o_duplicates, v_old.frame);
+            CONTINUE;
+        END IF;
+        SELECT j.ctid, j INTO v_old.tid, v_old.job FROM queen.jobs j
+        WHERE j.queue_id = p_queue.id AND j.job_id = v_old.job_id COLLATE "C" FOR UPDATE;
         v_replayed := CASE WHEN starts_with(v_old.transaction_id, 'dlq:')
                            THEN queen._replayed_job(v_old.transaction_id) END;
         CASE queen._frame_meaning(v_old.job, p_queue, v_old.transaction_id, p_timer, v_replayed.job_id, p_now)
