@@ -18,10 +18,13 @@ void BackgroundTraffic::run(Traffic& traffic) {
         pushed_ = traffic.statistics().pushed;
         delivered_ = traffic.statistics().delivered;
         throttled_ = traffic.statistics().throttled;
-        const std::lock_guard lock(mutex_);
-        last_error_ = traffic.statistics().last_error;
         errors_ = traffic.statistics().errors;
-        failed_requests_ = errors_ - traffic.statistics().ended_leases;
+        if (const auto failed = errors_ - traffic.statistics().ended_leases;
+            failed > failed_requests_) {
+            const std::lock_guard lock(mutex_);
+            last_error_ = traffic.statistics().last_error;
+            failed_requests_ = failed;
+        }
     }
 }
 

@@ -19,9 +19,9 @@ public:
     bool await_progress(Nanoseconds timeout);
     /// Waits for the next response with status 429.
     bool await_throttling(Nanoseconds timeout) const;
-    /// Leaves out acks whose leases had ended. Those occur without any fault, because a resent
-    /// transaction can deadlock with the ack of its jobs for as long as a lease lasts.
+    /// Leaves out acks whose leases had ended. A lease of a second can end on a busy machine.
     std::int64_t failed_requests() const { return failed_requests_; }
+    /// The error of the last such request.
     std::string last_error() const;
     /// Waits for the next failed request.
     bool await_error(Nanoseconds timeout) const;

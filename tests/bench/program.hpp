@@ -1,11 +1,15 @@
 #pragma once
 #include "app/embedded/child_process.hpp"
+#include "base/descriptor.hpp"
 #include "base/json/json.hpp"
 #include "support/paths.hpp"
 
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <fstream>
+#include <iterator>
 #include <stdexcept>
 
 namespace queen::bench {
@@ -24,15 +28,18 @@ inline app::Finished run_bench(std::vector<std::string> arguments, int errors = 
 inline json::Document bench_report(std::vector<std::string> arguments) {
     arguments.insert(arguments.end(), {"--json", "--quiet"});
     // libpq prints a warning to standard error if the server crashes during a connection attempt.
-    const app::Finished finished = run_bench(std::move(arguments), STDERR_FILENO);
+    const Descriptor error_file(::memfd_create("errors", MFD_CLOEXEC));
+    const app::Finished finished = run_bench(std::move(arguments), error_file.get());
     auto document = json::Document::parse(finished.output);
     if (!finished.succeeded() || !document) {
-        // The verification comes last in a report.
+        std::ifstream file("/proc/self/fd/" + std::to_string(error_file.get()));
+        const std::string errors(std::istreambuf_iterator<char>(file), {});
+        // CI's summary has only the first lines. The verification comes last in a report.
         constexpr std::size_t kEnd = 160;
         const std::string& output = finished.output;
-        throw std::runtime_error(app::describe_status(finished.status) + ", ending with " +
+        throw std::runtime_error(app::describe_status(finished.status) + ": " +
                                  output.substr(output.size() - std::min(output.size(), kEnd)) +
-                                 "\n" + output);
+                                 "\n" + errors + output);
     }
     return std::move(*document);
 }
