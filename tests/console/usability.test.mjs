@@ -108,6 +108,17 @@ describe('reading the console', () => {
     await tab.sees('No longer reporting', tab.row('before'));
   });
 
+  it('marks the current broker among several', async (t) => {
+    const other = await Broker.start({ config: config('other'), beside: api.broker });
+    t.after(() => other.stop());
+    await tab.open('brokers');
+    await eventually(async () => {
+      await tab.button('Refresh').click();
+      return (await tab.row('other').getByText('Running').count()) === 1;
+    });
+    await tab.sees('This broker', tab.row('after'));
+  });
+
   it('keeps the focus when a list is paged, sorted or filtered', async () => {
     await api.post('push', { items: range(60).map((n) => ({ queue: 'wide', partition: `p${10 + n}`, payload: n })) });
     await tab.open('queue', { queue: 'wide', tab: 'partitions' });

@@ -31,13 +31,13 @@ type Listed = Replica & { isRunning: boolean; isThis: boolean };
  * Sorts the running brokers first. A broker without a fixed server_id has a new name after each restart, so those that
  * have not reported since this one started, at `startedAt`, are mostly its earlier runs.
  */
-function withStates(replicas: Replica[], startedAt = -Infinity): Listed[] {
+function withStates(replicas: Replica[], thisBroker?: string, startedAt = -Infinity): Listed[] {
   const seen = ({ lastSeen }: Replica) => Date.parse(lastSeen);
   const from = Math.max(startedAt, ...replicas.map((replica) => seen(replica) - SILENCE_MS));
   const running = replicas.filter((replica) => seen(replica) >= from);
   const others = replicas.filter((replica) => seen(replica) < from).sort((a, b) => seen(b) - seen(a));
   return [
-    ...running.map((replica) => ({ ...replica, isRunning: true, isThis: running.length === 1 })),
+    ...running.map((replica) => ({ ...replica, isRunning: true, isThis: replica.hostname === thisBroker })),
     ...others.map((replica) => ({ ...replica, isRunning: false, isThis: false })),
   ];
 }
@@ -60,6 +60,7 @@ const replicaColumns: Column<Listed>[] = [
 
 function Cluster({ process }: { process: Resource<Process> }) {
   const report = useHistory<History & { replicas: Replica[] }>('system-metrics', 1);
+  const status = usePoll<{ serverId: string }>('status');
   // The browser's clock may differ from the broker's, which ends the range of the report.
   const skew = Date.parse(report.data?.timeRange.to ?? '') - (report.at ?? 0);
   const startedAt = process.data && (process.at ?? 0) + skew - process.data.uptime * 1000;
@@ -86,7 +87,7 @@ function Cluster({ process }: { process: Resource<Process> }) {
                 </div>
               )}
               <Table
-                rows={withStates(history.replicas, startedAt)}
+                rows={withStates(history.replicas, status.data?.serverId, startedAt)}
                 columns={replicaColumns}
                 empty="No broker has recorded its metrics yet."
               />

@@ -49,6 +49,7 @@ Response get_status(Call& call) {
     std::string body;
     json::Writer writer(body);
     writer.begin_object().key("status").string("ok").key("engine").string(kEngine);
+    writer.key("serverId").string(services.settings.server_id);
     writer.key("version").string(services.version).key("plugins");
     services.plugins(writer);
     writer.key("timers").begin_object();
