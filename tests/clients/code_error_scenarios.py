@@ -64,6 +64,23 @@ class Postponed(FlowScenario):
         self.assertIn("a is used twice", flow.code_error())
         flow.call("cancel")
 
+    def test_a_job_that_leaves_the_branch_of_a_failure_goes_on_after_the_correction(self) -> None:
+        self.own_app().add_saga()
+        self.app.start() if self.captured else self.app.work()
+        # The first new version runs another step first, and the second returns without one.
+        for mistake, rest in ([step("mail"), step("wallet")], [nap()]), ([], []):
+            fallback = version([step("wallet")],
+                               [version(mistake, [step("wallet"), step("mail")], "corrected")])
+            flow = self.submit(attempt([step("card", "declined")], [fallback]),
+                               version([nap()], rest))
+            flow.suspended("nap")
+            flow.open("deployed")
+            flow.signal("nap")
+            self.assertIn("put any new step behind wallet", flow.code_error())
+            flow.deploy("corrected").result()
+            self.assertEqual((flow.effects(), flow.find("compensated")),
+                             (["card", "wallet", "mail"], []))
+
     def test_a_task_may_enqueue_anywhere(self) -> None:
         flow = self.submit(enqueue("mail"), task="task")
         flow.result()

@@ -122,8 +122,9 @@ class Failures(FlowScenario):
         flow.suspended("go")
         flow.open("deployed")
         flow.signal("go")
-        self.assertIn("wallet", flow.error())
+        self.assertIn("put any new step behind wallet", flow.code_error())
         self.assertEqual(flow.effects(), ["card", "wallet"])
+        flow.call("cancel")
 
     def test_a_cancelled_job_stops_at_its_next_step(self):
         for task in BOTH:

@@ -269,7 +269,8 @@ export class Lifecycle {
       const left = operation.follows.find(
         (failure) => failure.operation.parent === operation.parent && this.#branches.unfollowed.includes(failure),
       );
-      if (left) replay.halt(leftBranch(left));
+      if (left && this.#rules.keepsFailures) this.#misuses.leaveBranch(left);
+      else if (left) replay.halt(leftBranch(left));
       if (replay.halted) await replay.block(operation);
     }
     operation.throwIfOverrun();

@@ -95,6 +95,11 @@ export class Misuses {
     }
   }
 
+  /** Halts a workflow's attempt whose handler has left the branch that it once took after a saved failure. */
+  leaveBranch(failure: Failure): void {
+    this.#postpone(`${leftBranch(failure).message}; put any new step behind ${failure.value.next}`);
+  }
+
   #postpone(text: string): void {
     if (this.#replay.halted) return;
     const outcome = miscoded(new CodeError(text), this.#job.enqueuedAt);

@@ -165,8 +165,10 @@ export class Steps {
     if (halted && (ended !== 'returned' || this.misuses.hasFailed)) throw halted.error;
     // The handler has got a saved failure, but has not reached the operation to which an earlier attempt went on.
     const [left] = this.#branches.unfollowed;
-    if (left && ended === 'returned') throw leftBranch(left);
-    return result;
+    if (!left || ended !== 'returned') return result;
+    if (!this.#rules.keepsFailures) throw leftBranch(left);
+    this.misuses.leaveBranch(left);
+    return undefined;
   }
 
   /**

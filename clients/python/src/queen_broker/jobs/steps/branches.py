@@ -9,7 +9,7 @@ import asyncio
 import logging
 from contextlib import suppress
 
-from ...errors import Postpone, QueenError, StepError, Unwind, causes, decisive, wrapped
+from ...errors import CodeError, Postpone, QueenError, Unwind, causes, decisive, wrapped
 from ...protocol.message import START_RECORD
 from .failures import advice_on_dropped
 from .job_protocol import StepJob
@@ -70,7 +70,7 @@ class Branches:
     def deviation(self, failures: int | None = None) -> BaseException | None:
         """Returns an error if a saved failure has not led to the same operation as it did before.
 
-        A workflow gets a StepError. A task gets a `Postpone` caused by the failure, so that it
+        A workflow gets a CodeError. A task gets a `Postpone` caused by the failure, so that it
         forgets the failure and runs that step again.
 
         failures: How many items of `failed` to check. The default is all.
@@ -83,7 +83,7 @@ class Branches:
                 text = (f"the failure of step {operation.name} led to {following} in an earlier "
                         "attempt, but not in this one")
                 if self._keeps:
-                    return StepError(text)
+                    return CodeError(f"{text}; put any new step behind {following}")
                 log.warning("%s runs the step again: %s", self._job, text)
                 error = Postpone(0)
                 error.__cause__ = operation.error

@@ -14,7 +14,8 @@ from typing import Any, NamedTuple, NoReturn
 
 from ...base.arguments import to_json, to_stored
 from ...base.durations import Backoff, Duration, check_retries, limit, retry_delay
-from ...errors import Postpone, QueenError, StepError, Unwind, decisive, describe, is_permanent
+from ...errors import (
+    CodeError, Postpone, QueenError, StepError, Unwind, decisive, describe, is_permanent)
 from .branches import Branches
 from .failures import rebuild, to_failure
 from .functions import Detached, Functions
@@ -276,7 +277,7 @@ class StepRunner:
         A workflow's handler is unwound without seeing the error. A task's handler may catch it,
         unless it is a `Postpone`, but can start no further step.
         """
-        self._attempt.halt(Halt("failed", error))
+        self._attempt.halt(Halt("miscoded" if isinstance(error, CodeError) else "failed", error))
         operation.error = error
         self._branches.failed.append(operation)
         if not self._rules.catches_halts or isinstance(error, Postpone):

@@ -114,7 +114,10 @@ class Steps:
             # handler has returned.
             return error or (Unwind() if attempt.phase == "closed" else None)
         # `deviation` is an error if the replay has skipped the fallback of a saved failure.
-        error = (halt.error if halt else None) or error or branches.deviation()
+        error = halt.error if halt else error
+        if not error and isinstance(error := branches.deviation(), CodeError):
+            attempt.halt(Halt("miscoded", error))
+            return None
         if error:
             branches.explain(error)
             await branches.record_failure(error)
