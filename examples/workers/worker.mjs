@@ -1,4 +1,4 @@
 // Runs the tasks until SIGTERM or SIGINT, or until none is left: worker.mjs [--drain]
 import { app } from './tasks.mjs';
 
-await app.work({ concurrency: 20, drain: process.argv.includes('--drain') });
+await app.work({ drain: process.argv.includes('--drain') });

@@ -1,8 +1,8 @@
 // The broker's routes for the log and the values of a job.
 
 /**
- * An entry of `JobHandle.output`. A `start` discards the earlier values of its run and step. A `gap` stands for the
- * oldest values of earlier runs, which have been deleted.
+ * An entry of `JobHandle.output`. A `start` discards the earlier values of its generation and step. A `gap` stands
+ * for the oldest values of earlier generations, which have been deleted.
  */
 export type OutputEntry<Value = unknown> = {
   /** Pass it as `after` to continue behind this entry. */

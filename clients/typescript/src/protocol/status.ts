@@ -47,7 +47,7 @@ export interface JobStatus<Result = unknown> {
   readonly givenUpBy?: { readonly queue: string | null; readonly jobId: string | null };
   /** Set if the job or an ancestor was cancelled while dead. Only its own `retry` runs it again. */
   readonly staysDead?: boolean;
-  /** Each `continueWith` adds one, and so does each further job of an entity. Missing in the first run. */
+  /** Each `continueWith` adds one, and so does each further job of an entity. Missing in the first generation. */
   readonly run?: number;
   readonly lastError?: string;
   /** The last ten, oldest first. */

@@ -24,8 +24,8 @@ class OutputEntry:
     offset: int
     """Pass it as `after` to continue behind this entry."""
     kind: Literal["value", "start", "gap"]
-    """A `start` discards the earlier values of its run and step. A `gap` stands for the oldest
-    values of earlier runs, which have been deleted."""
+    """A `start` discards the earlier values of its generation and step. A `gap` stands for the
+    oldest values of earlier generations, which have been deleted."""
     value: Any
     step: str | None
     """None for the handler."""

@@ -40,7 +40,7 @@ export async function continueWith(
     if (scope?.step ?? scope?.branch?.races.length) fail('a workflow cannot continue inside a step or a race');
     value = JSON.parse(toStored({ ...(job.payload as object), args: await workflow.toArgs(args) }, MAX_STEP_BYTES));
   } catch (error) {
-    fail(`the arguments of the next run are invalid: ${describe(error)}`);
+    fail(`the arguments of the next generation are invalid: ${describe(error)}`);
   }
   if (replay.halted) {
     replay.close(operation);

@@ -40,7 +40,7 @@ async def continue_with(
         handler.check_args(args)
         payload = json.loads(to_stored({**job.payload, "args": args}, _MAX_PAYLOAD))
     except Exception as error:
-        await fail(f"the arguments of the next run are invalid: {describe(error)}")
+        await fail(f"the arguments of the next generation are invalid: {describe(error)}")
 
     def to_halt() -> Halt:
         """Returns how the attempt ends. `Replay` calls it once all other steps have finished."""
