@@ -300,7 +300,7 @@ TEST(Guard, SoonStopsAnArmThatStarvesOneGoldCustomerOfAHundred) {
     EXPECT_LE(pairs.back(), 60);
 }
 
-// Prints the table in docs/strategies/routing.md.
+// Prints the table in docs/strategies/routing.md. It is disabled because it only measures.
 TEST(Guard, DISABLED_PairsUntilAStop) {
     for (const double jobs : {0.3, 1.0, 3.0, 10.0, 30.0}) {
         for (const std::size_t customers : {6U, 200U, 2'000U}) {

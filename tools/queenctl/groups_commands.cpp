@@ -254,7 +254,7 @@ Result<Exit> seek(Session& session) {
     if (!arguments.has("to-end") && !arguments.has("time") && !arguments.has("offset")) {
         return fail(Errc::invalid_argument, "specify --to-end, --time TIME or --offset N");
     }
-    if (arguments.words()[0] == "(default)") { // as lists show it
+    if (arguments.words()[0] == kDefaultGroupLabel) {
         return fail(Errc::invalid_argument,
                     "the name of the default group is " + std::string(kQueueModeGroup));
     }

@@ -74,7 +74,7 @@ std::string on_or_off(json::Value value) {
 }
 
 std::string group_label(json::Value name) {
-    return name.string() == kQueueModeGroup ? "(default)" : to_plain(name);
+    return name.string() == kQueueModeGroup ? std::string(kDefaultGroupLabel) : to_plain(name);
 }
 
 json::Value at_path(json::Value value, std::string_view path) {

@@ -19,7 +19,8 @@ double to_double(json::Value value);
 /// For a person: "on" for true.
 std::string on_or_off(json::Value value);
 
-/// For a person: a consumer group's name, or "(default)" for the consumers that name none.
+inline constexpr std::string_view kDefaultGroupLabel = "(default)";
+/// For a person: a consumer group's name, or kDefaultGroupLabel for the consumers that name none.
 std::string group_label(json::Value name);
 
 /// Follows a path of member names, `customer.id`; missing when one is not there.

@@ -1,3 +1,4 @@
+import { parseExact } from './json';
 import { Store, useStore } from './store';
 
 export interface Identity {
@@ -62,6 +63,9 @@ export async function request(url: string, init: RequestInit = {}): Promise<stri
   if (response.status === 401 && session.value.identity) session.set({ identity: null, problem: error });
   throw error;
 }
+
+/** Returns the JSON of a response. Numbers that a double would round keep their text. */
+export const read = async <T>(url: string, init: RequestInit) => parseExact(await request(url, init)) as T;
 
 /** A string `body` is sent as it is. */
 export async function send<T>(

@@ -2,8 +2,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { JobStatus } from '../pages/job-model';
 import { PAGE_SIZE } from '../ui/table';
-import { request } from './api';
-import { parseExact } from './json';
+import { read } from './api';
 import type { Selection } from './selection';
 import { v1 } from './url';
 
@@ -16,8 +15,6 @@ export interface JobPage {
   jobs: ListedJob[];
   next: string | null;
 }
-
-export const read = async <T>(url: string, init: RequestInit) => parseExact(await request(url, init)) as T;
 
 export const newestFirst = (jobs: ListedJob[]) =>
   [...jobs].sort((a, b) => Date.parse(b.createdAt ?? '') - Date.parse(a.createdAt ?? ''));

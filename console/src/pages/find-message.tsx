@@ -1,5 +1,5 @@
 // The API finds a transaction id within one partition, so the search tries each partition in turn.
-import { ApiError, send } from '../lib/api';
+import { isNotFound, send } from '../lib/api';
 import { count } from '../lib/format';
 import { navigate } from '../lib/router';
 import { query, v1 } from '../lib/url';
@@ -27,7 +27,7 @@ async function find({ queue = '', partition = '', transactionId = '' }: Values, 
   for (const [index, { id, name }] of partitions.entries()) {
     report(`Searching partition ${count(index + 1)} of ${count(partitions.length)}. Close to stop.`);
     const found = await send('GET', v1`messages/${id}/${transactionId}`).catch((error: unknown) => {
-      if (!(error instanceof ApiError && error.status === 404)) throw error;
+      if (!isNotFound(error)) throw error;
     });
     if (cancelled()) return 'Stopped the search.';
     if (found) {

@@ -1,5 +1,5 @@
 // What an operator can do to one tracked job.
-import { ApiError, send } from '../lib/api';
+import { isNotFound, send } from '../lib/api';
 import { plural } from '../lib/format';
 import { navigate } from '../lib/router';
 import { v1 } from '../lib/url';
@@ -13,7 +13,7 @@ import { StepsToForget } from './steps-to-forget';
 export function FindJob({ queue }: { queue: string }) {
   async function run({ jobId = '' }: Values) {
     await send('GET', v1`jobs/${queue}/${jobId}`).catch((error: unknown) => {
-      if (!(error instanceof ApiError && error.status === 404)) throw error;
+      if (!isNotFound(error)) throw error;
       throw new Error('The queue has no job with this id. A finished job is kept only for a limited time.');
     });
     navigate('job', { queue, jobId });

@@ -1,7 +1,6 @@
 // A job together with its history, which the broker builds in the same statement.
 import { useMemo } from 'preact/hooks';
-import { request } from '../lib/api';
-import { parseExact } from '../lib/json';
+import { read } from '../lib/api';
 import { usePoll, type Resource } from '../lib/poll';
 import { v1 } from '../lib/url';
 import type { ChildCounts, JobDetail, JobName } from './job-model';
@@ -48,12 +47,12 @@ function createReader() {
   let version = '[]';
   let listing: Resource<Listing> = {};
   return async (url: string, init: RequestInit): Promise<JobPage> => {
-    const job = parseExact(await request(url, init)) as JobWithHistory;
+    const job = await read<JobWithHistory>(url, init);
     const steps = job.history.rows.filter(({ kind }) => kind === 'step');
     const current = JSON.stringify(steps.map(({ name, state, endedAt }) => [name, state, endedAt]));
     if (current !== version || listing.error) {
-      listing = await request(v1`jobs/${job.queue}/${job.jobId}/steps`, init).then(
-        (text) => ({ data: parseExact(text) as Listing }),
+      listing = await read<Listing>(v1`jobs/${job.queue}/${job.jobId}/steps`, init).then(
+        (data) => ({ data }),
         (error: unknown) => ({ error: error as Error }),
       );
       version = current;

@@ -1,5 +1,5 @@
 // A tracked job: a message that was pushed with a job id.
-import { ApiError } from '../lib/api';
+import { isNotFound } from '../lib/api';
 import { count, time } from '../lib/format';
 import { parseExact } from '../lib/json';
 import { useLog } from '../lib/log';
@@ -43,7 +43,7 @@ function Arguments({ job }: { job: JobDetail }) {
   const url = payloadUrl(job);
   const stored = usePoll<TimerContent | { data: unknown; headers?: object }>(url, BROWSING);
   const { data, error } = stored;
-  const gone = !url || (error instanceof ApiError && error.status === 404) || (data && 'found' in data && !data.found);
+  const gone = !url || isNotFound(error) || (data && 'found' in data && !data.found);
   return (
     <Card title="Arguments">
       {gone ? (

@@ -1,7 +1,7 @@
 // Commands on all jobs of a queue that match a filter.
 import type { ComponentChildren } from 'preact';
+import { read } from '../lib/api';
 import { count, plural, QUEUE_MODE } from '../lib/format';
-import { read } from '../lib/job-search';
 import { usePoll } from '../lib/poll';
 import { bounded, runBulk, selectionQuery, type Command, type Selection } from '../lib/selection';
 import type { State } from '../lib/states';

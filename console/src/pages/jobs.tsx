@@ -1,15 +1,8 @@
 // One list of tracked and untracked jobs, for a queue or for all task queues.
 import { useCallback } from 'preact/hooks';
+import { read } from '../lib/api';
 import { count, NONE, plural, since, toIso } from '../lib/format';
-import {
-  fillPage,
-  MAX_MATCHES,
-  newestFirst,
-  read,
-  useJobSearch,
-  type JobPage,
-  type ListedJob,
-} from '../lib/job-search';
+import { fillPage, MAX_MATCHES, newestFirst, useJobSearch, type JobPage, type ListedJob } from '../lib/job-search';
 import { refreshes, usePoll } from '../lib/poll';
 import { href, useParams } from '../lib/router';
 import { select, selectionQuery, type Selection } from '../lib/selection';

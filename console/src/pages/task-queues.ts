@@ -1,6 +1,7 @@
 // Tells task queues from streams. A job's state is that of the default group, so a stream's messages have none.
+import { read } from '../lib/api';
 import { QUEUE_MODE } from '../lib/format';
-import { read, type JobPage } from '../lib/job-search';
+import type { JobPage } from '../lib/job-search';
 import { usePoll } from '../lib/poll';
 import { query, v1 } from '../lib/url';
 import { taskCall } from './job-model';

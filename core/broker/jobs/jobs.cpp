@@ -169,7 +169,7 @@ std::unexpected<Error> reject_retry(const std::string& state) {
                     refusal + "send the signal or message that it waits for, or cancel it. A "
                               "signal with the name of a sleep ends that sleep");
     }
-    if (state == "scheduled" || state == "waiting" || state == "retrying") {
+    if (state == "scheduled" || state == "waiting") {
         return fail(Errc::conflict, "this job is " + state +
                                         ", and only one that is dead or waits for a retry can "
                                         "forget steps; repeat this once it has failed");

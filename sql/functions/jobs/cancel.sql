@@ -134,6 +134,20 @@ BEGIN
                p_now);
 END $$;
 
+-- Copies the payloads of locked timers to their jobs, which are being cancelled.
+CREATE OR REPLACE FUNCTION queen._keep_payloads(p_timers tid[]) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_timer queen.log_timers;
+BEGIN
+    FOR v_timer IN SELECT * FROM queen.log_timers t WHERE t.ctid = ANY (p_timers) AND t.job_id IS NOT NULL LOOP
+        UPDATE queen.jobs j SET payload = v_timer.payload, payload_encrypted = v_timer.encrypted,
+                                payload_zstd = v_timer.payload_zstd
+        WHERE j.queue_id = (queen._queue(v_timer.tenant_id, v_timer.queue COLLATE "default")).id
+          AND j.job_id = v_timer.job_id COLLATE "C" AND j.timer_key = v_timer.timer_key AND j.outcome IS NULL;
+    END LOOP;
+END $$;
+
 -- Cancels the unfinished ones among some locked jobs, and the unfinished children of all. A running job keeps its
 -- lease. Returns the number of jobs, and the partitions in which other messages may now be free.
 CREATE OR REPLACE FUNCTION queen._cancel_jobs(
@@ -144,6 +158,7 @@ DECLARE
     v_at     record;
     v_cursor queen.log_consumers;
     v_ended  text[];
+    v_timers tid[];
 BEGIN
     PERFORM queen._end_succession(p_jobs[i]) FROM generate_subscripts(p_jobs, 1) i WHERE (p_jobs[i]).is_entity;
     SELECT coalesce(array_agg(s.job) FILTER (WHERE queen._is_unfinished(s.state)), '{}'),
@@ -157,9 +172,10 @@ BEGIN
     END IF;
     o_count := cardinality(p_jobs);
     o_partitions := '{}';
-    PERFORM queen._notify_timers(queen._timer_rows(q, p_jobs), 'cancelled') WHERE queen._has_notices(q, v_now);
-    PERFORM queen._keep_payloads(queen._timer_rows(q, p_jobs));
-    DELETE FROM queen.log_timers t WHERE t.ctid = ANY (queen._timer_rows(q, p_jobs));
+    v_timers := queen._timer_rows(q, p_jobs);
+    PERFORM queen._notify_timers(v_timers, 'cancelled') WHERE queen._has_notices(q, v_now);
+    PERFORM queen._keep_payloads(v_timers);
+    DELETE FROM queen.log_timers t WHERE t.ctid = ANY (v_timers);
     UPDATE queen.jobs j SET outcome = 'cancelled', finished_at = v_now, history = queen._with_outcome(j)
     WHERE j.ctid = ANY (ARRAY(SELECT r.tid FROM queen._job_rows(q, ARRAY(SELECT c.job_id FROM unnest(p_jobs) c)) r));
     FOR v_at IN SELECT j.partition_id AS pid, array_agg(j."offset") AS offsets

@@ -66,28 +66,14 @@ BEGIN
         p_run.first_at);
 END $$;
 
--- Records the command of an operator in some locked jobs.
-CREATE OR REPLACE FUNCTION queen._note_command(p_jobs queen.jobs[], p_kind text, p_facts jsonb) RETURNS void
+-- Records an operator's retry in some locked jobs.
+CREATE OR REPLACE FUNCTION queen._note_retry(p_jobs queen.jobs[]) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     v_job queen.jobs;
 BEGIN
     FOREACH v_job IN ARRAY p_jobs LOOP
-        UPDATE queen.jobs j SET history = queen._with_event(j, p_kind, queen._clock(), p_facts, NULL)
+        UPDATE queen.jobs j SET history = queen._with_event(j, 'retried', queen._clock(), '{}', NULL)
         WHERE j.queue_id = v_job.queue_id AND j.job_id = v_job.job_id;
-    END LOOP;
-END $$;
-
--- Copies the payloads of locked timers to their jobs, which are being cancelled.
-CREATE OR REPLACE FUNCTION queen._keep_payloads(p_timers tid[]) RETURNS void
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_timer queen.log_timers;
-BEGIN
-    FOR v_timer IN SELECT * FROM queen.log_timers t WHERE t.ctid = ANY (p_timers) AND t.job_id IS NOT NULL LOOP
-        UPDATE queen.jobs j SET payload = v_timer.payload, payload_encrypted = v_timer.encrypted,
-                                payload_zstd = v_timer.payload_zstd
-        WHERE j.queue_id = (queen._queue(v_timer.tenant_id, v_timer.queue COLLATE "default")).id
-          AND j.job_id = v_timer.job_id COLLATE "C" AND j.timer_key = v_timer.timer_key AND j.outcome IS NULL;
     END LOOP;
 END $$;

@@ -66,7 +66,7 @@ BEGIN
         PERFORM queen._hasten_jobs(v_queue, ARRAY[v_job]);  -- this needs the record of a step that is being retried
         v_job := queen._with_run(v_job);
         PERFORM queen._forget_steps(v_job, p_names, false);
-        PERFORM queen._note_command(ARRAY[v_job], 'retried', '{}');
+        PERFORM queen._note_retry(ARRAY[v_job]);
         UPDATE queen.jobs j SET follows = queen._follows_forgotten_steps()
         WHERE j.queue_id = v_job.queue_id AND j.job_id = v_job.job_id AND queen._is_stopping(v_job.run_id, NULL);
         partition_id := v_job.partition_id;
@@ -169,10 +169,9 @@ CREATE OR REPLACE FUNCTION queen._retry_now(
     q queen.queues, p_jobs queen.jobs[], OUT o_count bigint, OUT o_partitions uuid[])
 LANGUAGE plpgsql AS $$
 BEGIN
-    PERFORM queen._note_command(ARRAY(
+    PERFORM queen._note_retry(ARRAY(
         SELECT p_jobs[i] FROM generate_subscripts(p_jobs, 1) i, queen._job_status(p_jobs[i]) s
-        WHERE s.run_at > queen._clock() AND ((p_jobs[i]).waits_for IS NULL OR queen._retries_step(p_jobs[i]))),
-        'retried', '{}');
+        WHERE s.run_at > queen._clock() AND ((p_jobs[i]).waits_for IS NULL OR queen._retries_step(p_jobs[i]))));
     SELECT * INTO o_count, o_partitions FROM queen._hasten_jobs(q, p_jobs);
 END $$;
 

@@ -16,8 +16,9 @@ from ..errors import IdConflictError
 
 _NAME = re.compile(r"(?!\.\.?\Z)[^\x00-\x1f\x7f-\x9f]+")
 STEPS_LISTING = "steps"
-REPLAY_LISTING = "steps?replay=true"
 """The end of the path that lists a job's steps."""
+REPLAY_LISTING = "steps?replay=true"
+"""The same for a replay, which also needs the result of each single child."""
 START_RECORD = "$start"
 """The name under which a job that runs at most once records its start."""
 CONTINUE = "$continue"
