@@ -1,6 +1,6 @@
 // The replies of an isolated source, from the bytes on its socket to the values that a pop uses.
 #include "base/descriptor.hpp"
-#include "model/names.hpp"
+#include "pluginhost/candidate_adapter.hpp"
 #include "pluginhost/isolation/replies.hpp"
 #include "target.hpp"
 
@@ -21,7 +21,7 @@ void check_taken(Reader& reply) {
     const isolation::Taken taken = isolation::read_taken(reply, kLimit);
     std::set<std::string_view> names;
     for (const isolation::Offer& offer : taken.offers) {
-        QUEEN_ASSERT(is_partition_name(offer.partition), "a pop gets only valid names");
+        QUEEN_ASSERT(pluginhost::is_partition_name(offer.partition), "a pop gets only valid names");
         QUEEN_ASSERT(names.insert(offer.partition).second, "a pop gets each name once");
     }
     QUEEN_ASSERT(names.size() <= kLimit, "a pop gets no more names than it has asked for");

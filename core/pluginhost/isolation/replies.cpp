@@ -1,6 +1,5 @@
 #include "pluginhost/isolation/replies.hpp"
 
-#include "model/names.hpp"
 #include "pluginhost/candidate_adapter.hpp"
 
 #include <algorithm>
