@@ -24,8 +24,9 @@ export class FailureLog {
   /** Logs a failed call, and says if its batch is split or its job becomes a dead letter. */
   failed(job: Attempt, { status, error }: Outcome): void {
     const failed = `${job.toString()} failed in attempt ${job.attempt}${job.traceId ? ` (trace ${job.traceId})` : ''}`;
+    const dies = status === 'dlq' || (job.lastAttempt && status !== 'postponed');
     if (job.batch && job.batch.length > 1) this.#log.warn(`${failed} and is split: ${error}`);
-    else if (status === 'dlq' || job.lastAttempt) this.#log.error(`${failed} and becomes a dead letter: ${error}`);
+    else if (dies) this.#log.error(`${failed} and becomes a dead letter: ${error}`);
     else this.#log.warn(`${failed}: ${error}`);
   }
 
