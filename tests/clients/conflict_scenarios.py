@@ -1,4 +1,4 @@
-"""An id never drops the job of another task in silence, and a handle stays with its task."""
+"""An id never drops the job of another task or key in silence, and a handle stays with its own."""
 from typing import Any
 
 from harness.output import OutputScenario
@@ -28,6 +28,15 @@ class Conflicts(ConflictScenario):
                              [False, True, True, True])
             self.assertEqual(other["error"], "IdConflictError")
             self.assertIn("a job of task charge has it", other["text"])
+
+    def test_another_key_cannot_have_the_id_that_is_a_job_id_by_default(self) -> None:
+        first, again, other, chosen = (
+            self.client.send([self.call("charge", partition=key, **{option: "1"})])[0]
+            for key, option in [("a", "id"), ("a", "id"), ("b", "id"), ("b", "jobId")])
+        self.assertEqual([each.get("duplicate") for each in (first, again, chosen)],
+                         [False, True, True])
+        self.assertEqual(other["error"], "IdConflictError")
+        self.assertIn("a job of the key a has it", other["text"])
 
     def test_a_conflict_does_not_fail_the_calls_beside_it(self) -> None:
         sent = self.client.send([self.call("charge", jobId="a"), self.call("ship", jobId="a"),
@@ -68,6 +77,10 @@ REUSE = {"python": """
         errors = [await outcome(each) for each in calls]
         if (await second.status_async()).state == "scheduled":
             await second.retry_async()
+        keyed = await charge.options(id="1", partition="a").enqueue_async()
+        await keyed.result_async()
+        await charge.options(id="1", partition="b").enqueue_async()
+        errors.append(await outcome(keyed.result_async))
         emit("reused", values=[own, *errors, await second.result_async()])
 
     async def with_worker():
@@ -86,6 +99,10 @@ REUSE = {"python": """
       for (const method of ['status', 'cancel', 'result'])
         values.push(await first[method]().catch((error) => error.name));
       if ((await second.status()).state === 'scheduled') await second.retry();
+      const keyed = await charge.enqueue({}, { id: '1', partition: 'a' });
+      await keyed.result();
+      await charge.enqueue({}, { id: '1', partition: 'b' });
+      values.push(await keyed.result().catch((error) => error.name));
       emit('reused', { values: [...values, await second.result()] });
     }
 """}
@@ -96,9 +113,9 @@ class Programs(OutputScenario):
         self.program(**{language: f"{REUSE[language]}    {start}"
                         for language, start in starts.items()})
         self.assertEqual(self.events.wait("reused")[0]["values"],
-                         ["charged", *["JobNotFoundError"] * 3, "shipped"])
+                         ["charged", *["JobNotFoundError"] * 4, "shipped"])
 
-    def test_a_handle_does_not_follow_its_id_to_another_task(self) -> None:
+    def test_a_handle_does_not_follow_its_id_to_another_task_or_key(self) -> None:
         self.check_reuse(python="asyncio.run(with_worker())",
                          typescript="app.start(); await reuse();")
 

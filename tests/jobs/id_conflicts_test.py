@@ -1,4 +1,4 @@
-"""An id that two tasks of a queue use. A push learns the first task, and SQL leaves a dead letter."""
+"""An id that two tasks or keys of a queue use. A push learns the first task, and SQL leaves a dead letter."""
 import json
 from itertools import product
 
@@ -49,6 +49,14 @@ class Pushes(Case):
             for time in TIMES:
                 self.assertEqual(push(item(queue, "ship", transactionId="a", **time)), [("duplicate", "charge")])
 
+    def test_it_names_another_partition_if_the_job_id_is_only_the_message_id(self):
+        for time, (ids, expected) in product(TIMES, ((IDS[0], None), (IDS[2], "a"))):
+            queue = Queue(broker)
+            first, other = (item(queue, "charge", partition=key, **ids, **time) for key in "ab")
+            results = [broker.post("/push", items=[each])[0] for each in (first, first, other)]
+            self.assertEqual([(each["status"], each.get("otherPartition")) for each in results],
+                             [("queued", None), ("duplicate", None), ("duplicate", expected)])
+
     def test_without_either_task_it_is_a_plain_duplicate(self):
         for ids, (first, second) in product(IDS, (("charge", None), (None, "ship"))):
             queue = Queue(broker)
@@ -72,6 +80,15 @@ class Enqueues(Case):
                 queue.make_timers_due()
                 self.assertEqual(queue.take()["data"], "charge")
                 self.assertEqual(queue.pop(), [])
+
+    def test_another_partition_becomes_one_if_the_job_id_is_only_the_message_id(self):
+        for time in TIMES:
+            queue = Queue(broker)
+            for key in "aab":
+                enqueue(item(queue, "charge", partition=key, **IDS[2], **time))
+            [letter] = queue.dead_letters()
+            self.assert_has(letter, partition="b", errorType="IdConflict")
+            self.assertIn("a job of task charge with the key a,", letter["errorMessage"])
 
     def test_the_same_task_an_alias_or_an_unknown_task_is_dropped(self):
         for ids, time in product(IDS, TIMES):

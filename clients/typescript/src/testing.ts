@@ -128,7 +128,9 @@ class Capture {
     producer.interceptor = {
       store: (message, { task, options }) => {
         const item = toItem(message);
-        const conflict = conflictOf(message, this.#duplicated(item)?.task);
+        const first = this.#duplicated(item);
+        const key = first && (first.partition ?? 'Default');
+        const conflict = conflictOf(message, first?.task, key === (item.partition ?? 'Default') ? undefined : key);
         if (conflict) throw conflict;
         return this.#store(eager, item, task, options.connection !== undefined);
       },
@@ -470,6 +472,7 @@ class Capture {
       progress,
       data,
       taskName: job.task,
+      partition: job.partition ?? 'Default',
       ...steps,
       errors,
       lastError: job.errors.at(-1),

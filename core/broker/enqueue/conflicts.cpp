@@ -9,13 +9,13 @@ using namespace store;
 
 struct Rejection {
     std::int64_t row;
-    std::optional<Text> first_task;
-    Bytea payload; ///< empty unless that is another task
+    std::optional<Text> first_task, other_partition;
+    Bytea payload; ///< empty unless the first job has another task or partition
     bool encrypted;
 };
 const Query<std::int64_t(std::vector<Rejection>)> kReject{
     "staged_reject",
-    "select queen.log_staged_reject_v1($1, $2, $3, $4)",
+    "select queen.log_staged_reject_v1($1, $2, $3, $4, $5)",
     {.lane = Lane::push, .growth = Growth::data}};
 
 } // namespace
@@ -36,13 +36,15 @@ Task<Result<std::int64_t>> reject_duplicates(Database& database, Originals& orig
             co_return fail(found[i].error());
         }
         const std::string& first_task = found[i]->task;
-        if (!first_task.empty() && first_task != staged[i].item.job.task) {
+        const std::string& other_partition = found[i]->other_partition;
+        if ((!first_task.empty() && first_task != staged[i].item.job.task) ||
+            !other_partition.empty()) {
             std::string buffer;
             const std::string_view content = staged[i].item.content(buffer);
             payloads[i] = staged[i].encrypted ? cipher->seal(content) : std::string(content);
         }
-        rejections.push_back(
-            {staged[i].row, unless_empty(first_task), payloads[i], staged[i].encrypted});
+        rejections.push_back({staged[i].row, unless_empty(first_task),
+                              unless_empty(other_partition), payloads[i], staged[i].encrypted});
     }
     QUEEN_RETURN(database.run(kReject(rejections).owned_by("relay")));
 }

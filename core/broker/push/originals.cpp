@@ -17,13 +17,23 @@ struct TakenId {
     Tenant tenant;
     Text queue, timer_key, job_id;
 };
-const Query<std::vector<std::optional<std::string>>(std::vector<TakenId>)> kFirstTasks{
-    "first_tasks",
-    "select * from queen.first_tasks_v1($1, $2, $3, $4)",
+struct FirstJob {
+    std::optional<std::string> task, partition;
+};
+const Query<std::vector<FirstJob>(std::vector<TakenId>)> kFirstJobs{
+    "first_jobs",
+    "select * from queen.first_jobs_v1($1, $2, $3, $4)",
     {.lane = Lane::push, .repeat = Repeat::once}};
 
 bool names_task(const Duplicate& duplicate) {
     return !duplicate.item->job.task.empty();
+}
+
+Original original_of(const PushItem& item, const FirstJob& first) {
+    const bool is_of_other_key = first.task && item.job.id == item.transaction_id &&
+                                 first.partition && *first.partition != item.partition;
+    return {.task = first.task.value_or(""),
+            .other_partition = is_of_other_key ? *first.partition : ""};
 }
 
 } // namespace
@@ -55,6 +65,7 @@ void set_original(PushItemResult& result, Result<Original> original) {
     if (original) {
         result.message_id = original->message_id;
         result.first_task = std::move(original->task);
+        result.first_partition = std::move(original->other_partition);
     } else {
         result = {.error = std::move(original.error().message), .cause = original.error().code};
     }
@@ -135,11 +146,11 @@ Task<> Originals::read_tasks(std::span<const Duplicate> duplicates, Found& found
     if (asked.empty()) {
         co_return;
     }
-    QUEEN_AWAIT(const auto tasks,
-                database_.run(kFirstTasks(ids).owned_by(ids.front().tenant.text)));
+    QUEEN_AWAIT(const auto firsts,
+                database_.run(kFirstJobs(ids).owned_by(ids.front().tenant.text)));
     for (std::size_t n = 0; n < asked.size(); ++n) {
-        found[asked[n]] = tasks.transform(
-            [n](const auto& all) { return Original{.task = all.at(n).value_or("")}; });
+        found[asked[n]] = firsts.transform(
+            [&](const auto& all) { return original_of(*duplicates[asked[n]].item, all.at(n)); });
     }
 }
 

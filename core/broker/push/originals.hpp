@@ -27,6 +27,9 @@ struct Duplicate {
 struct Original {
     Uuid message_id{};  ///< all zeros if it is not appended, or has been deleted
     std::string task{}; ///< empty if it is unknown, or the duplicate names no task
+    /// Its partition, if that is another one and the duplicate's job id is only its message's id.
+    /// Each partition has its own message ids, so the producer has not meant a repeat.
+    std::string other_partition{};
 };
 
 /// Completes the result of a duplicate. If its original could not be read, the item fails.

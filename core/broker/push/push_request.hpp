@@ -38,6 +38,7 @@ struct PushItemResult {
     Errc cause = Errc::internal;
     WallTime created_at{};    ///< of its segment, if it was queued without a delay
     std::string first_task{}; ///< of a duplicate that names a task: the original's, if it is known
+    std::string first_partition{}; ///< see Original::other_partition
 };
 using PushResults = std::vector<PushItemResult>;
 

@@ -47,6 +47,9 @@ std::string render(const std::vector<broker::PushItem>& items, const broker::Pus
         if (!result.first_task.empty()) {
             json::Writer(body += R"(,"taskName":)").string(result.first_task);
         }
+        if (!result.first_partition.empty()) {
+            json::Writer(body += R"(,"otherPartition":)").string(result.first_partition);
+        }
         if (!result.error.empty()) {
             json::Writer(body += R"(,"error":)").string(result.error);
         }

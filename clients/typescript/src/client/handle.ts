@@ -101,6 +101,8 @@ export class JobHandle<Result = unknown> {
   #staged?: Receipt;
   /** The name and the aliases of the task that has enqueued the job, if that is known. */
   readonly #names?: readonly string[];
+  /** The job's partition, if a job of another one may take its id by accident. */
+  readonly #key?: string;
   /** When to warn of a deadlock. A loop with short timeouts counts as one wait. */
   #warnsAt?: number;
 
@@ -111,11 +113,13 @@ export class JobHandle<Result = unknown> {
     readonly jobId: string,
     receipt?: Receipt,
     names?: readonly string[],
+    key?: string,
   ) {
     checkJobId(jobId);
     this.duplicate = receipt?.duplicate ?? false;
     this.#producer = producer;
     this.#names = names;
+    this.#key = key;
     if (receipt?.stagedAt) this.#staged = receipt;
   }
 
@@ -320,6 +324,11 @@ export class JobHandle<Result = unknown> {
     if (isOtherTask(job.taskName, this.#names)) {
       throw new JobNotFoundError(
         `${this.toString()} is now a job of task ${job.taskName}, and not of ${this.#names![0]}; put the task's name in the job id`,
+      );
+    }
+    if (this.#key !== undefined && (job.partition ?? this.#key) !== this.#key) {
+      throw new JobNotFoundError(
+        `${this.toString()} is now a job of the key ${job.partition}, and not of ${this.#key}; put the key in the id`,
       );
     }
     this.#staged = undefined;

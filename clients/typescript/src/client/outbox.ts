@@ -24,6 +24,7 @@ interface PushResult {
   error?: string;
   /** The task of the first job, for a duplicate. */
   taskName?: string;
+  otherPartition?: string;
 }
 
 export class Outbox {
@@ -78,11 +79,11 @@ export class Outbox {
       const expect = listOf(batch.length, 'status');
       const results = await this.#transport.request<PushResult[]>('push', { body, deadline, expect });
       const failed = batch.filter((entry, index) => {
-        const { status, taskName } = results[index]!;
+        const { status, taskName, otherPartition } = results[index]!;
         if (status === 'error' || status === 'failed') return true;
         const { id, jobId } = entry.message;
         const stagedAt = status === 'buffered' ? Date.now() : undefined;
-        const conflict = conflictOf(entry.message, taskName);
+        const conflict = conflictOf(entry.message, taskName, otherPartition);
         if (conflict) entry.reject(conflict);
         else entry.resolve({ id, duplicate: status === 'duplicate', jobId, stagedAt });
         return false;

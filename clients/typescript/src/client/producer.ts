@@ -112,12 +112,14 @@ export class Producer {
     options: Checked<PushOptions>,
     names?: readonly string[],
     track = false,
+    onEncoded?: (job: OutgoingJob) => void,
   ): Promise<Receipt> {
     const rejection = requireStep('enqueue');
     if (rejection) return rejection;
     const job = toOutgoing(queue, payload, options, names?.[0]);
     const pushed = this.#registry.aroundEnqueue.call(job, () => {
       const message = encode(job, track, names);
+      onEncoded?.(job);
       const { connection } = job.options;
       this.#registry.isInUse ||= !this.interceptor;
       if (connection) return this.#stage(connection, message, job);

@@ -207,8 +207,14 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     const mayWait = track || options.jobId !== undefined || options.delayMs || options.at || options.debounce;
     const { queue, payload, partition, checked } = this.#wrap(args, options, mayWait ? Date.now() : undefined);
     if (checked) await checked;
-    const receipt = await this.#producer.push(queue, payload, toPushOptions(options, partition), this.#names, track);
-    return (track ? new JobHandle(this.#producer, queue, receipt.jobId!, receipt, this.#names) : receipt) as Enqueued;
+    const pushed = toPushOptions(options, partition);
+    if (!track) return (await this.#producer.push(queue, payload, pushed, this.#names)) as Enqueued;
+    // A job id that is only the message's id may pass to a job of another key. A hook may have changed the key.
+    let key: string | undefined;
+    const receipt = await this.#producer.push(queue, payload, pushed, this.#names, track, ({ options: sent }) => {
+      if (sent.jobId === undefined && !sent.debounce) key = sent.partition ?? 'Default';
+    });
+    return new JobHandle(this.#producer, queue, receipt.jobId!, receipt, this.#names, key) as Enqueued;
   }
 
   /** Describes a job for `job.children`, `job.invoke` or `JobHandle.send` to start. */

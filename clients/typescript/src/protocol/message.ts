@@ -24,7 +24,8 @@ export interface PushOptions {
   id?: string | number;
   /**
    * The broker tracks the job under this id, and drops it while an unfinished job has the same.
-   * For a tracked task, the default is `id`. Either id throws an `IdConflictError` if the first job has another task.
+   * For a tracked task, the default is `id`. Either id throws an `IdConflictError` if the first job has another task,
+   * and that default also if it has another key.
    */
   jobId?: string;
   /** From 0, the default, to 5. On an unordered queue, higher priorities run first. */
@@ -84,13 +85,20 @@ export function isOtherTask(task: string | null | undefined, names?: readonly st
   return task != null && names !== undefined && !names.includes(task);
 }
 
-/** Returns the error for a duplicate of a job of `firstTask`, unless it is a repetition. */
-export function conflictOf({ queue, id, jobId, names }: Message, firstTask?: string): Error | undefined {
-  if (!isOtherTask(firstTask, names)) return undefined;
-  return new IdConflictError(
-    `task ${names![0]} cannot use the id ${jobId ?? id} in queue ${queue}, because a job of task ${firstTask} has it; ` +
-      "put the task's name in the id",
-  );
+/**
+ * Returns the error for a duplicate of a job of `firstTask`, unless it is a repetition. `otherKey` is the partition of
+ * that job, if it is not the message's.
+ */
+export function conflictOf(message: Message, firstTask?: string, otherKey?: string): Error | undefined {
+  const { queue, id, jobId, names, hasChosenJobId } = message;
+  const conflict = (owner: string, remedy: string) =>
+    new IdConflictError(
+      `task ${names![0]} cannot use the id ${jobId ?? id} in queue ${queue}, because a job of ${owner} has it; ` +
+        `put ${remedy} in the id`,
+    );
+  if (isOtherTask(firstTask, names)) return conflict(`task ${firstTask}`, "the task's name");
+  const borrowsId = names !== undefined && jobId === id && !hasChosenJobId;
+  return borrowsId && otherKey !== undefined ? conflict(`the key ${otherKey}`, 'the key') : undefined;
 }
 
 export function checkPriority(priority = 0): void {

@@ -97,7 +97,7 @@ type Time = 'createdAt' | 'runAt' | 'startedAt' | 'finishedAt';
 export type JobReport<Result = unknown> = Pick<JobStatus, 'state' | 'held'> &
   Partial<
     Omit<JobStatus<Result>, Time | 'args'> &
-      Record<Time | 'transactionId' | 'taskName', string | null> & { data: unknown }
+      Record<Time | 'transactionId' | 'taskName' | 'partition', string | null> & { data: unknown }
   >;
 
 export type JobAction = 'read' | 'cancel' | 'retry' | 'reschedule';

@@ -193,6 +193,7 @@ class JobHandle(Generic[R]):
         self._producer = producer
         self._decode = decode
         self._names = names  # of the task that has enqueued the job, if known
+        self._partition = receipt._partition if receipt else None
         self._warns_at = 0.0  # a loop with short timeouts counts as one wait
         self._path = job_path(queue, job_id)
         # The receipt of a staged job, until a broker has reported the job.
@@ -533,11 +534,14 @@ class JobHandle(Generic[R]):
         if staged and staged.staged_at and job["transactionId"] != staged.id:
             if status.finished_at and status.finished_at.timestamp() < staged.staged_at:
                 return JobStatus("staged")
-        self._check_task(status.task)
+        self._check_owner(status.task, job.get("partition"))
         self._staged = None
         return status
 
-    def _check_task(self, task: str | None) -> None:
+    def _check_owner(self, task: str | None, partition: str | None) -> None:
         if is_other_task(task, self._names):
             raise JobNotFoundError(f"{self} is now a job of task {task}, and not of "
                                    f"{self._names[0]}; put the task's name in the job id")
+        if self._partition and partition and partition != self._partition:
+            raise JobNotFoundError(f"{self} is now a job of the key {partition}, and not of "
+                                   f"{self._partition}; put the key in the id")

@@ -63,11 +63,12 @@ class Outbox:
             for entry, result in zip(batch, results, strict=True):
                 if result["status"] in ("error", "failed"):
                     failed.append(entry)
-                elif "taskName" in result and (error := entry.message.conflict(result["taskName"])):
+                elif "taskName" in result and (error := entry.message.conflict(
+                        result["taskName"], result.get("otherPartition"))):
                     entry.receipt.set_exception(error)
                 else:
-                    entry.receipt.set_result(Receipt(
-                        entry.message.id, result["status"] == "duplicate", entry.message.job_id,
+                    entry.receipt.set_result(entry.message.receipt(
+                        result["status"] == "duplicate",
                         time() if result["status"] == "buffered" else None,
                     ))
             if len(failed) == len(batch):

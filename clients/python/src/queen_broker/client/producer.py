@@ -203,7 +203,7 @@ class Producer:
             return staged[-1][2]
         if job.after_commit:
             job.after_commit(HeldJob(self._held, message))
-            return resolved(message.staged(time()))
+            return resolved(message.receipt(staged_at=time()))
         return self._send(message)
 
     async def _stage(self, staged: deque[_Staged], is_async: bool) -> None:
@@ -217,7 +217,7 @@ class Producer:
             items = ",".join(message.json for _, message, _ in batch)
             staged_at = await sql.stage(first.connection, items, tenant, is_async)
             for _, message, receipt in batch:
-                receipt.set_result(message.staged(staged_at))
+                receipt.set_result(message.receipt(staged_at=staged_at))
 
     def _send(self, message: Message) -> Future[Receipt]:
         return self._sender().send(message, self.timeout)

@@ -191,7 +191,7 @@ class Task(Generic[P, R, E]):
             random UUID.
         job_id: The broker tracks the job under this id, and drops it while an unfinished job has
             the same. For a tracked task, the default is `id`. Either id raises IdConflictError if
-            the first job has another task.
+            the first job has another task, and that default also if it has another key.
         reuse: If False, a finished job keeps its `job_id` too, for as long as the broker keeps it.
         priority: From 0 to 5. On an unordered queue, higher priorities run first.
         partition: On an ordered queue, the jobs of one partition run in sequence. It replaces the

@@ -99,6 +99,8 @@ class Receipt:
     job_id: str | None = None
     staged_at: float | None = None
     """The Unix time at which a transaction or the broker's spool took the message, if one did."""
+    _partition: str | None = field(default=None, repr=False, compare=False)
+    """Set if the job id is only the message's id, which a job of another partition may have too."""
 
 
 @dataclass(slots=True)
@@ -111,18 +113,31 @@ class Message:
     size: int
     has_chosen_job_id: bool = False
     names: tuple[str, ...] = ()
+    partition: str = "Default"
 
-    def conflict(self, first_task: str | None) -> IdConflictError | None:
-        """Returns the error for a duplicate of a job of that task, unless it is a repetition."""
-        if not is_other_task(first_task, self.names):
+    def conflict(self, first_task: str | None, other_key: str | None) -> IdConflictError | None:
+        """Returns the error for a duplicate of a job of that task, unless it is a repetition.
+
+        other_key: The partition of that job, if it is not this one's.
+        """
+        if is_other_task(first_task, self.names):
+            owner, remedy = f"task {first_task}", "the task's name"
+        elif other_key and self._borrows_id:
+            owner, remedy = f"the key {other_key}", "the key"
+        else:
             return None
         return IdConflictError(
             f"task {self.names[0]} cannot use the id {self.job_id or self.id} in queue "
-            f"{self.queue}, because a job of task {first_task} has it; "
-            "put the task's name in the id")
+            f"{self.queue}, because a job of {owner} has it; put {remedy} in the id")
 
-    def staged(self, at: float) -> Receipt:
-        return Receipt(self.id, False, self.job_id, at)
+    def receipt(self, duplicate: bool = False, staged_at: float | None = None) -> Receipt:
+        partition = self.partition if self._borrows_id else None
+        return Receipt(self.id, duplicate, self.job_id, staged_at, partition)
+
+    @property
+    def _borrows_id(self) -> bool:
+        """Whether it is a task's job whose job id is only the id of its message."""
+        return bool(self.names) and self.job_id == self.id and not self.has_chosen_job_id
 
 
 @dataclass(frozen=True)
@@ -199,7 +214,7 @@ def encode(job: NewJob) -> Message:
         item["headers"] = job.headers
     data = to_json(item).encode(errors="backslashreplace")  # surrogates become JSON escapes
     return Message(job.queue, message_id, job_id, data.decode(), len(data), job._has_chosen_job_id,
-                   job._names)
+                   job._names, item.get("partition", "Default"))
 
 
 def to_start(message: Message, queue: str, job_id: str) -> str:

@@ -141,14 +141,15 @@ class Recorder:
         if not message.id:
             return rejected(BrokerError("an id must not be empty (status 400)", 400, "bad_request"))
         if first := self._duplicated(item):
-            error = message.conflict(first.task)
-            return rejected(error) if error else resolved(Receipt(message.id, True, message.job_id))
+            key = first.partition or "Default"
+            error = message.conflict(first.task, key if key != message.partition else None)
+            return rejected(error) if error else resolved(message.receipt(duplicate=True))
         recorded = self._add(item, job.task, job.connection)
         if job.after_commit:
             committed: list[None] = []
             is_pending = job.after_commit(lambda: committed.append(None))
             recorded._exists = lambda: bool(committed) or is_pending()
-        return resolved(Receipt(message.id, False, message.job_id))
+        return resolved(message.receipt())
 
     async def after_enqueue(self, is_async: bool) -> None:
         if not self._eager or self._runs:

@@ -33,7 +33,7 @@ class RecordedHandle(JobHandle[Any]):
 
     def _status(self, with_args: bool = False) -> Future[JobStatus]:
         job = self._job()
-        self._check_task(job.task)
+        self._check_owner(job.task, job.partition or "Default")
         return resolved(JobStatus(
             job.state, job.attempts, job.result, job.last_error, progress=job.progress,
             waits_for=job.waits_for, suspended=bool(job.waits_for),
@@ -75,7 +75,7 @@ class RecordedHandle(JobHandle[Any]):
 
     def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
         job = self._job()
-        self._check_task(job.task)
+        self._check_owner(job.task, job.partition or "Default")
         if method == "DELETE":
             job._is_kept_dead = job.state == "dead"
             job._cancel()
@@ -90,7 +90,7 @@ class RecordedHandle(JobHandle[Any]):
 
     def _reschedule(self, due: dict[str, Any]) -> Future[JobStatus]:
         job, at = self._job(), due.get("deliverAt")
-        self._check_task(job.task)
+        self._check_owner(job.task, job.partition or "Default")
         delay = max(timestamp("at", at) - time(), 0) if at else due["delayMs"] / 1000
         if delay > MAX_WAIT:
             raise BrokerError("a delay must not exceed 90 days (status 400)", 400, "bad_request")
