@@ -1,4 +1,5 @@
 """Server-side encryption: a queue reports what is true."""
+import json
 import os
 
 from case import SqsTest, name_of
@@ -37,6 +38,13 @@ class Encryption(SqsTest):
             self.assert_reports(changed, attributes)
             self.sqs.create_queue(QueueName=name_of(repeated), Attributes=attributes)
             self.assert_reports(repeated, attributes)
+
+    def test_a_move_needs_an_encrypted_destination(self) -> None:
+        source, plain, encrypted = (self.attributes(self.create(**each))["QueueArn"] for each in (MANAGED, {}, KMS))
+        self.create(RedrivePolicy=json.dumps({"deadLetterTargetArn": source, "maxReceiveCount": 1}))
+        with self.assertRaisesRegex(AssertionError, "must be encrypted"):
+            self.broker.act("StartMessageMoveTask", SourceArn=source, DestinationArn=plain)
+        self.assertIn("TaskHandle", self.broker.act("StartMessageMoveTask", SourceArn=source, DestinationArn=encrypted))
 
     def test_one_kind_replaces_the_other(self) -> None:
         url = self.create(**MANAGED)

@@ -62,6 +62,10 @@ Response start_move(Call& call) {
             co_return fail(invalid_value("DestinationArn", destination_arn,
                                          "It must be another queue of the same type."));
         }
+        if (source->is_encrypted() && !destination->is_encrypted()) {
+            co_return fail(invalid_value("DestinationArn", destination_arn,
+                                         "It must be encrypted, like the source queue."));
+        }
         move.destination = destination->name;
     }
     QUEEN_TRY(const auto id, call.moves.start(std::move(move)));
