@@ -41,6 +41,24 @@ class Bulk(WorkerCase):
         self.assertEqual({n: type(each) for n, each in raised.exception.failed.items()},
                          {1: UnavailableError, 2: BufferFullError, 3: BufferFullError})
 
+    def test_a_generator_may_change_a_value_and_the_context_after_it_has_yielded(self) -> None:
+        app, chunk, context = self.app(), [], {}
+
+        @app.around_enqueue
+        def add_customer(job: Any) -> Any:
+            job.headers.update(context)
+            yield
+
+        def rows() -> Any:
+            for customer in "ab":
+                context["customer"] = customer
+                chunk[:] = [customer]
+                yield {"n": chunk}
+
+        app.task(queue=self.queue, name="step", remote=True)(lambda n: None).enqueue_many(rows())
+        self.assertEqual([(each["data"]["args"]["n"], each["headers"]["customer"])
+                          for each in self.broker.take(self.queue)], [(["a"], "a"), (["b"], "b")])
+
     def test_each_job_can_have_its_own_id(self) -> None:
         task = self.task()
         task.enqueue_many(steps([0]), ids=[0])
@@ -50,4 +68,5 @@ class Bulk(WorkerCase):
         tracked = task.enqueue_many(steps(range(2)), job_ids=["a", "b"])
         self.assertEqual([each.job_id for each in tracked], ["a", "b"])
         self.assertRaisesRegex(ValueError, "one entry", task.enqueue_many, steps([0]), ids=[5, 6])
+        self.assertRaisesRegex(ValueError, "one entry", task.enqueue_many, steps([0, 1]), ids=[5])
         self.assertEqual(self.broker.depth(self.queue), (4, 0))

@@ -4,7 +4,7 @@ import math
 import os
 import threading
 from collections import deque
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from concurrent.futures import Future
 from time import monotonic, time
 from typing import Any, Protocol, TypeVar
@@ -86,19 +86,25 @@ class Producer:
             await self.recorder.after_enqueue(is_async)
         return receipt
 
-    async def push_many(self, jobs: Sequence[NewJob], is_async: bool) -> list[Receipt | Exception]:
-        """Encodes every job before it sends one. The hooks end when their job is encoded."""
+    async def push_many(self, given: Iterable[NewJob], is_async: bool) -> list[Receipt | Exception]:
+        """Encodes every job before it sends one. The hooks end when their job is encoded.
+
+        Each is encoded before the next is read, because a generator may then change its values or
+        the context of the hooks.
+        """
         require_step("enqueue")
+        jobs: list[NewJob] = []
         messages: list[Message] = []
-        try:
-            for index, job in enumerate(jobs):
+        for index, job in enumerate(given):
+            jobs.append(job)
+            try:
                 async with around(self._hooks(), job, is_async):
                     messages.append(await self._encode(job, is_async))
                 if len(messages) == index:
                     raise QueenError(_SUPPRESSED)
-        except Exception as error:
-            name_job(error, index)
-            raise
+            except Exception as error:
+                name_job(error, index)
+                raise
         staged: deque[_Staged] = deque()
         receipts: list[Future[Receipt]] = []
         results: list[Receipt | Exception] = []

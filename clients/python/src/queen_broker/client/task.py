@@ -1,7 +1,7 @@
 """Tasks, as their callers see them."""
 import json
 import sys
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import tzinfo
 from functools import update_wrapper
 from time import time
@@ -323,18 +323,9 @@ class Task(Generic[P, R, E]):
             raise ValueError("several jobs cannot share one id; pass ids or job_ids")
         if isinstance(given, Mapping):
             raise TypeError("enqueue_many takes a list with a mapping of arguments for each job")
-        rows, jobs = list(given), []
-        own = {name: list(values) for name, values in (("id", ids), ("job_id", job_ids))
+        own = {name: values for name, values in (("id", ids), ("job_id", job_ids))
                if values is not None}
-        if any(len(values) != len(rows) for values in own.values()):
-            raise ValueError("ids and job_ids must have one entry for each job")
-        try:
-            for index, row in enumerate(rows):
-                options: dict[str, Any] = {name: values[index] for name, values in own.items()}
-                jobs.append((self.options(**options) if own else self)._job((), row))
-        except Exception as error:
-            name_job(error, index)
-            raise
+        jobs = self._jobs(given, {name: list(values) for name, values in own.items()})
         results = list(enumerate(await self._producer.push_many(jobs, is_async)))
         stored = {n: self._enqueued(each) for n, each in results if isinstance(each, Receipt)}
         failed = {n: each for n, each in results if isinstance(each, Exception)}
@@ -343,6 +334,26 @@ class Task(Generic[P, R, E]):
         if failed:
             raise failed[0]
         return list(stored.values())
+
+    def _jobs(
+        self, rows: Iterable[Mapping[str, object]], own: Mapping[str, Sequence[Any]]
+    ) -> Iterator[NewJob]:
+        """`own` has the values of the options that differ between the jobs."""
+        mismatch = ValueError("ids and job_ids must have one entry for each job")
+        count = 0
+        for row in rows:
+            if any(len(values) == count for values in own.values()):
+                raise mismatch
+            try:
+                options = {name: values[count] for name, values in own.items()}
+                job = (self.options(**options) if own else self)._job((), row)
+            except Exception as error:
+                name_job(error, count)
+                raise
+            yield job
+            count += 1
+        if any(len(values) != count for values in own.values()):
+            raise mismatch
 
     def _arguments(self, args: Any, kwargs: Any) -> dict[str, Any]:
         self._signature.bind(*args, **kwargs)  # a wrong call fails here, not in the worker
