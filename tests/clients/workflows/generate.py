@@ -96,7 +96,7 @@ class _Generator:
     def deploy(self):
         """The step that follows a caught failure changes once it has run."""
         old, new = self.name("s"), self.name("s")
-        changed = p.version([p.step(old)], [p.step(new, rejected=old)], gate=old)
+        changed = p.version([p.step(old)], [p.step(new, rejected=old, postpones=True)], gate=old)
         return [*self.line(), p.attempt([p.step(self.name("s"), then="declined")], [changed]),
                 *self.line()]
 

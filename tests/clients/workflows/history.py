@@ -60,7 +60,7 @@ class History:
         return next(iter(self.find(event, after, before, **fields)), None)
 
     def rejected(self, **fields):
-        """A step or wait that was reached, and that the library must not start. It ends the job."""
+        """A step or wait that was reached, and that the library must not start. It stops the job."""
         nodes = (self.entries[each["name"]] for each in self.find("reached", **fields))
         return next((node for node in nodes if "rejected" in node), None)
 
@@ -108,8 +108,9 @@ class History:
         self.check_deadlines()
         if node := self.rejected():
             name = node["name"]
+            states = ("waiting", "scheduled") if node.get("postpones") else ("dead",)
             require(not any(self.find(each, name=name) for each in ("ran", "row", "saw"))
-                    and status["state"] == "dead" and node["rejected"] in status["lastError"],
+                    and status["state"] in states and node["rejected"] in status["lastError"],
                     f"the library has not rejected {name}")
             return
         last_runs = sorted((each[-1] for name, each in runs.items()

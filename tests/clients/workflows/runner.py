@@ -86,6 +86,14 @@ class Run:
             self.status = {"state": "cancelled"}
         return bool(self.status)
 
+    def finish_postponed(self) -> bool:
+        """Ends the test of a job that waits for a correction of its code."""
+        status = self.flow.status()
+        if "CodeError" in (status.get("lastError") or "") and status["state"] != "running":
+            self.status, self.events = status, list(self.events)
+            self.flow.call("cancel")
+        return bool(self.status)
+
     def act(self, read_status):
         """Sends the signals that are due, and notices the job's end. Returns whether it acted."""
         if self._successor:
@@ -93,6 +101,8 @@ class Run:
         # A handler with a second branch may return, which completes its job after all.
         if self.flow.find("withdrawn") and '"race"' not in json.dumps(self.case.program):
             self.reuse_id()
+            return True
+        if '"postpones"' in json.dumps(self.case.program) and self.finish_postponed():
             return True
         attempt = self.attempt()
         kinds = {each["event"] for each in attempt}
@@ -176,7 +186,8 @@ def _in_the_test_mode(app, runs):
     for _ in range(100):
         for _ in range(100):
             before = len(app.events.find("began"))
-            app.run()
+            outcome = app.client.capture("run")
+            assert outcome.get("error", "CodeError") == "CodeError", outcome
             acted = [run.act(False) for run in runs if not run.status]
             if not any(acted) and before == len(app.events.find("began")):
                 break
