@@ -166,7 +166,7 @@ class Continuations(EntityScenario):
     def test_a_misuse_makes_the_job_a_dead_letter(self):
         self.work(**TASKS)
         for how, error in (("step", "inside a step or a race"), ("race", "inside a step or a race"),
-                           ("size", "next run are invalid"), ("task", "only a workflow")):
+                           ("size", "next generation are invalid"), ("task", "only a workflow")):
             self.enqueue(*(("plain", how) if how == "task" else ("misuse", how)),
                          **({} if how == "task" else {"how": how}))
             self.assertIn(error, self.finished(how)["lastError"])
