@@ -7,7 +7,7 @@ import { eventually } from '../support/eventually.mjs';
 import { launch, rejectGarbage, Tab } from './browser.mjs';
 import { Api, HOUR_MS, range } from './support.mjs';
 
-const config = (name) => `{server_id: ${name}, analytics: {interval: 200ms}}`;
+const config = (name) => `server_id: ${name}\nanalytics: {interval: 200ms}`;
 
 describe('reading the console', () => {
   let api, browser, page, tab;
