@@ -50,6 +50,13 @@ LANGUAGE sql STABLE AS $$
       AND t.job_id = j.job_id AND t.txn = j.transaction_id AND t.recurrence IS NULL OFFSET 0
 $$;
 
+CREATE OR REPLACE FUNCTION queen._job_partition(q queen.queues, j queen.jobs) RETURNS text
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN coalesce((SELECT k.name FROM queen.log_partition_keys k WHERE k.id = j.partition_id),
+                    (SELECT t.partition COLLATE "C" FROM queen._job_timer(q, j) t));
+END $$;
+
 CREATE OR REPLACE FUNCTION queen._is_unfinished(p_state text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT p_state IN ('scheduled', 'waiting', 'running', 'retrying') $$;
 

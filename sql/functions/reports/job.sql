@@ -89,13 +89,6 @@ BEGIN
         'lastError', j.errors -> -1 -> 'error', 'errorType', j.error_type, 'errors', coalesce(j.errors, '[]'));
 END $$;
 
-CREATE OR REPLACE FUNCTION queen._job_partition(q queen.queues, j queen.jobs) RETURNS text
-LANGUAGE plpgsql STABLE AS $$
-BEGIN
-    RETURN coalesce((SELECT k.name FROM queen.log_partition_keys k WHERE k.id = j.partition_id),
-                    (SELECT t.partition COLLATE "C" FROM queen._job_timer(q, j) t));
-END $$;
-
 -- The number of jobs in each state; null for an unknown queue. Of the finished states, only `dead` includes untracked
 -- jobs.
 CREATE OR REPLACE FUNCTION queen.job_counts_v1(p_tenant uuid, p_queue text) RETURNS jsonb

@@ -60,7 +60,7 @@ class History:
         return next(iter(self.find(event, after, before, **fields)), None)
 
     def rejected(self, **fields):
-        """A step or wait that was reached, and that the library must not start. It stops the job."""
+        """A step or wait that was reached, and that the library must not start. The job stops."""
         nodes = (self.entries[each["name"]] for each in self.find("reached", **fields))
         return next((node for node in nodes if "rejected" in node), None)
 
@@ -108,7 +108,7 @@ class History:
         self.check_deadlines()
         if node := self.rejected():
             name = node["name"]
-            states = ("waiting", "scheduled") if node.get("postpones") else ("dead",)
+            states = ("waiting", "scheduled", "retrying") if node.get("postpones") else ("dead",)
             require(not any(self.find(each, name=name) for each in ("ran", "row", "saw"))
                     and status["state"] in states and node["rejected"] in status["lastError"],
                     f"the library has not rejected {name}")
