@@ -1,6 +1,10 @@
 # Debian packages only; docs/dependencies.md says what each is for.
 find_package(Threads REQUIRED)
 find_package(Poco REQUIRED COMPONENTS Foundation Net NetSSL Crypto Util DataPostgreSQL)
+# With _DEBUG, Poco's headers declare std::format before they call their own format(), which is then ambiguous.
+get_target_property(poco_macros Poco::Foundation INTERFACE_COMPILE_DEFINITIONS)
+list(FILTER poco_macros EXCLUDE REGEX ":_DEBUG>$")
+set_property(TARGET Poco::Foundation PROPERTY INTERFACE_COMPILE_DEFINITIONS ${poco_macros})
 find_package(OpenSSL 3.0 REQUIRED)
 find_package(PostgreSQL REQUIRED)
 find_package(yaml-cpp REQUIRED)
