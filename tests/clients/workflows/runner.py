@@ -24,6 +24,7 @@ class Run:
         self.case, self.flow = case, flow
         self.events = flow.app.events.of(flow.id)
         self.status = None
+        self.may_postpone = '"postpones"' in json.dumps(case.program)
         self._late = dict(case.late)
         self._messages = dict(case.messages)
         self._hook = flow.app.settings.get("sagas", {}).get(case.task)
@@ -102,7 +103,7 @@ class Run:
         if self.flow.find("withdrawn") and '"race"' not in json.dumps(self.case.program):
             self.reuse_id()
             return True
-        if '"postpones"' in json.dumps(self.case.program) and self.finish_postponed():
+        if self.may_postpone and self.finish_postponed():
             return True
         attempt = self.attempt()
         kinds = {each["event"] for each in attempt}
@@ -187,7 +188,8 @@ def _in_the_test_mode(app, runs):
         for _ in range(100):
             before = len(app.events.find("began"))
             outcome = app.client.capture("run")
-            assert outcome.get("error", "CodeError") == "CodeError", outcome
+            assert "error" not in outcome or outcome["error"] == "CodeError" and any(
+                run.may_postpone and not run.status for run in runs), outcome
             acted = [run.act(False) for run in runs if not run.status]
             if not any(acted) and before == len(app.events.find("began")):
                 break

@@ -323,9 +323,9 @@ class Task(Generic[P, R, E]):
             raise ValueError("several jobs cannot share one id; pass ids or job_ids")
         if isinstance(given, Mapping):
             raise TypeError("enqueue_many takes a list with a mapping of arguments for each job")
-        own = {name: values for name, values in (("id", ids), ("job_id", job_ids))
+        own = {name: list(values) for name, values in (("id", ids), ("job_id", job_ids))
                if values is not None}
-        jobs = self._jobs(given, {name: list(values) for name, values in own.items()})
+        jobs = self._jobs(given, own)
         results = list(enumerate(await self._producer.push_many(jobs, is_async)))
         stored = {n: self._enqueued(each) for n, each in results if isinstance(each, Receipt)}
         failed = {n: each for n, each in results if isinstance(each, Exception)}
@@ -342,7 +342,7 @@ class Task(Generic[P, R, E]):
         mismatch = ValueError("ids and job_ids must have one entry for each job")
         count = 0
         for row in rows:
-            if any(len(values) == count for values in own.values()):
+            if own and any(len(values) == count for values in own.values()):
                 raise mismatch
             try:
                 options = {name: values[count] for name, values in own.items()}

@@ -5,7 +5,7 @@ import uuid
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
-from typing import Any, Generic, TypeVar
+from typing import Any, ClassVar, Generic, TypeVar
 from urllib.parse import quote
 
 from ..base.arguments import to_json
@@ -99,7 +99,7 @@ class Receipt:
     job_id: str | None = None
     staged_at: float | None = None
     """The Unix time at which a transaction or the broker's spool took the message, if one did."""
-    _partition: str | None = field(default=None, repr=False, compare=False)
+    _partition: ClassVar[str | None] = None  # no field, because a step may store the receipt
     """Set if the job id is only the message's id, which a job of another partition may have too."""
 
 
@@ -131,8 +131,10 @@ class Message:
             f"{self.queue}, because a job of {owner} has it; put {remedy} in the id")
 
     def receipt(self, duplicate: bool = False, staged_at: float | None = None) -> Receipt:
-        partition = self.partition if self._borrows_id else None
-        return Receipt(self.id, duplicate, self.job_id, staged_at, partition)
+        receipt = Receipt(self.id, duplicate, self.job_id, staged_at)
+        if self._borrows_id:
+            object.__setattr__(receipt, "_partition", self.partition)
+        return receipt
 
     @property
     def _borrows_id(self) -> bool:

@@ -64,7 +64,7 @@ import { continueWith } from './continuation.js';
 import { Functions } from './functions.js';
 import { Journal } from './journal.js';
 import { Lifecycle } from './lifecycle.js';
-import { checked, leftBranch, Misuses } from './misuse.js';
+import { checked, Misuses } from './misuse.js';
 import { OwnedChildren } from './owned.js';
 import { labelsIn, toParent } from './race-names.js';
 import { runRace } from './races.js';
@@ -166,7 +166,6 @@ export class Steps {
     // The handler has got a saved failure, but has not reached the operation to which an earlier attempt went on.
     const [left] = this.#branches.unfollowed;
     if (!left || ended !== 'returned') return result;
-    if (!this.#rules.keepsFailures) throw leftBranch(left);
     this.misuses.leaveBranch(left);
     return undefined;
   }

@@ -114,7 +114,7 @@ class Steps:
             # handler has returned.
             return error or (Unwind() if attempt.phase == "closed" else None)
         # `deviation` is an error if the replay has skipped the fallback of a saved failure.
-        error = halt.error if halt else error
+        error = (halt.error if halt else None) or error
         if not error and isinstance(error := branches.deviation(), CodeError):
             attempt.halt(Halt("miscoded", error))
             return None
