@@ -6,7 +6,7 @@ queen_test_program(simulation_test
   SOURCES fairness_test.cpp simulated_cluster.cpp simulated_queue.cpp simulated_workers.cpp wakeup_scenario.cpp
     wakeups_test.cpp library_workers.cpp placement_test.cpp slots_test.cpp
   DEPENDS queen_test_support queen::app queen::http_front queen_conformance)
-target_include_directories(simulation_test PRIVATE "${PROJECT_SOURCE_DIR}/tools")
+queen_include_tools(simulation_test PRIVATE)
 add_dependencies(simulation_test process_mesh shipped_plugins)
 
 # An ordinary run has the default sources, and one topology of each other source for the scripted

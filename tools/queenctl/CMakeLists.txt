@@ -67,7 +67,7 @@ configure_file(plugin_examples.cpp.in plugin_examples.cpp @ONLY)
 target_sources(queen_ctl PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/plugin_examples.cpp")
 
 target_link_libraries(queen_ctl PRIVATE "$<LINK_LIBRARY:WHOLE_ARCHIVE,queen_conformance>")
-target_include_directories(queen_ctl PUBLIC "${PROJECT_SOURCE_DIR}/tools")
+queen_include_tools(queen_ctl PUBLIC)
 target_link_libraries(queen_ctl PUBLIC queen::settings PRIVATE queen::auth queen::pluginhost queen_warnings Poco::Net Poco::Util Poco::Foundation)
 target_link_libraries(queen_ctl PRIVATE queen::app PostgreSQL::PostgreSQL PkgConfig::xxhash) # operations/
 target_link_libraries(queen_ctl PRIVATE Poco::NetSSL OpenSSL::SSL "${CSV_LIBRARY}")

@@ -15,5 +15,5 @@ queen_test(fairshare_test
   LABELS plugin
   SOURCES fairshare_test.cpp policies_test.cpp
   DEPENDS queen_conformance)
-target_include_directories(fairshare_test PRIVATE "${PROJECT_SOURCE_DIR}/tools")
+queen_include_tools(fairshare_test PRIVATE)
 add_dependencies(fairshare_test fairshare script)
