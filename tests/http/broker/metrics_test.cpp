@@ -257,6 +257,11 @@ TEST_F(MetricsTest, AScrapeDoesNotWaitForTheDatabase) {
         pushers.push_back(std::make_unique<Api>(broker_->port()));
         pushers.back()->http.start("POST", "/api/v1/push",
                                    R"({"items":[{"queue":"q","partition":"p","payload":1}]})");
+        if (i == 0) { // pushes that arrive before the first flush has begun would share it
+            await([](const Exposition& seen) {
+                return seen.value("queen_admission_inflight{lane=\"push\"}") == "1";
+            });
+        }
     }
     // A partition has one flush at a time.
     const auto stuck = await([](const Exposition& seen) {
