@@ -27,6 +27,14 @@ class Debouncing(Scenario):
         self.assert_each_ran_once([3, 4])
         self.assertEqual(worker.job("result", "step:7")["value"], 4)
 
+    def test_each_key_of_a_task_has_its_own_debounce_keys(self):
+        self.create_queue()
+        worker = self.worker()
+        sent = [worker.send([{**call(n, delayMs=delay), "partition": key}])[0]
+                for n, key, delay in [(0, "a", HOUR), (1, "b", 1), (2, "a", 1)]]
+        self.assertEqual([each["jobId"] for each in sent], ["step:7@a", "step:7@b", "step:7@a"])
+        self.assertEqual([worker.job("result", each["jobId"])["value"] for each in sent], [2, 1, 2])
+
     def test_a_call_replaces_an_older_one_that_waits_for_a_retry(self):
         self.create_queue(retryDelay=HOUR)
         tasks = {name: {"queue": self.queue, "handler": "step", "track": name == "tracked"}

@@ -37,6 +37,38 @@ function caught(options, read) {
 }
 
 export default function () {
+  it('does not complete if a step that it has never awaited fails', async () => {
+    const job = await run({}, (_, job) => void job.step('pay', () => Promise.reject(new Error('declined'))));
+    assert.equal(job.state, 'dead');
+    assert.match(job.errors.at(-1), /never awaited pay, which has failed: declined/);
+  });
+
+  it('is postponed for a wait or a child that it has never awaited', async () => {
+    for (const forget of [(job) => job.sleep('trial', '14d'), (job) => job.waitFor('trial')]) {
+      await assert.rejects(
+        run({}, (_, job) => void forget(job)),
+        { name: 'CodeError', message: /never awaited trial/ },
+      );
+    }
+  });
+
+  it('need not await a step that succeeds, or the operations of a lost branch', async () => {
+    const { state } = await run({}, async (_, job) => {
+      void job.step('log', () => null);
+      const both = async () => {
+        const [first, second] = [job.waitFor('first'), job.waitFor('second')];
+        return [await first, await second];
+      };
+      await job.race('approval', { both, deadline: () => job.sleep('deadline', 1000) });
+    });
+    assert.equal(state, 'completed');
+  });
+
+  it('cannot store a promise in the value of a step', async () => {
+    const { errors } = await run({}, (_, job) => job.step('all', () => [1, 2].map(async (n) => n)));
+    assert.match(errors.at(-1), /value of step all cannot be stored: .*promise/);
+  });
+
   it('keeps the status of a failed request, and nothing secret', async () => {
     const read = (error) => [error.response.status, inspect(error, { depth: 9 }).includes('secret')];
     const { result, warnings } = await caught({ errors: [HttpError] }, read);

@@ -9,6 +9,19 @@ import { broker, createApp, createProxy } from './support.mjs';
 const fail = () => Promise.reject(new Error('no luck'));
 
 export default function () {
+  it('gets an integer that a number would round as a string of its digits', async (t) => {
+    const app = createApp(t);
+    const queue = await broker.queue();
+    const numbers = '[1234567890123456789,-9007199254740993,9007199254740991,1152921504606847000,0.1234567890123456]';
+    const expected = ['1234567890123456789', '-9007199254740993', 2 ** 53 - 1, 2 ** 60, 0.1234567890123456];
+    const exact = JSON.parse(numbers, (_, value, { source }) => (source ? JSON.rawJSON(source) : value));
+    app.workflow('echo', { queue }, async ({ ids }, job) => [ids, await job.waitFor('more')]);
+    await broker.call('push', { items: [{ queue, jobId: 'j', payload: { task: 'echo', args: { ids: exact } } }] });
+    await broker.call(`jobs/${queue}/j/signals/more`, { value: exact });
+    app.serve();
+    assert.deepEqual(await app.job(queue, 'j').result(), [expected, expected]);
+  });
+
   it('retries only the failed steps of a task that throws their errors as an AggregateError', async (t) => {
     const app = createApp(t);
     const sent = [];

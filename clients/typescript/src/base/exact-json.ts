@@ -10,13 +10,24 @@ function isRounded(number: string): boolean {
   return MAY_BE_ROUNDED.test(number) && String(Number(number)) !== number.replace(/\.0+$/, '');
 }
 
-/** Turns each number that `JSON.parse` may change into a string that begins with `tag`, which is a random UUID. */
-export function tagNumbers(json: string, tag: string): string {
+function quoteNumbers(json: string, tag: string, isWanted: (number: string) => boolean): string {
   let isInString = false;
   return json.replace(TOKEN, (token) => {
     if (token === '"') isInString = !isInString;
-    return !isInString && isRounded(token) ? `"${tag}${token}"` : token;
+    return !isInString && isWanted(token) ? `"${tag}${token}"` : token;
   });
+}
+
+/** Turns each number that `JSON.parse` may change into a string that begins with `tag`, which is a random UUID. */
+export function tagNumbers(json: string, tag: string): string {
+  return quoteNumbers(json, tag, isRounded);
+}
+
+/** Turns each integer that `JSON.parse` would change, such as an id of 64 bits, into a string of its digits. */
+export function quoteLargeIntegers(json: string): string {
+  // The first pattern is the fastest way to pass over a usual response. The second passes over its fractions.
+  if (!/\d{16}/.test(json) || !/[:,[]\s*-?\d{16,}\s*[,\]}]/.test(json)) return json;
+  return quoteNumbers(json, '', (number) => /^-?\d+$/.test(number) && isRounded(number));
 }
 
 /** Serializes a value, and turns the strings of `tagNumbers` into numbers again. */

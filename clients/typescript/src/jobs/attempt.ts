@@ -362,13 +362,15 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   }
 
   step<Value>(name: string, run: () => Value | PromiseLike<Value>, options?: StepOptions): Promise<StepValue<Value>> {
-    return this.#withSteps(
+    return this.#operate(
+      name,
       (steps) => steps.step(name, run, this.#checked(name, 'step', options, STEP)) as Promise<StepValue<Value>>,
     );
   }
 
   children<Child extends Call>(name: string, calls: Calls<Child>, options?: ChildrenOptions) {
-    return this.#withSteps(
+    return this.#operate(
+      name,
       (steps) =>
         steps.children(name, calls, this.#checked(name, 'children', options, CHILDREN)) as Promise<
           Children<ResultOf<Child>>
@@ -377,17 +379,18 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   }
 
   invoke<Result>(name: string, call: Call<Result>, options?: JoinOptions): Promise<Result> {
-    return this.#withSteps(
+    return this.#operate(
+      name,
       (steps) => steps.invoke(name, call, this.#checked(name, 'invoke', options, JOIN)) as Promise<Result>,
     );
   }
 
   race<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Winner<Branches>> {
-    return this.#withSteps((steps) => steps.race(name, branches) as Promise<Winner<Branches>>);
+    return this.#operate(name, (steps) => steps.race(name, branches) as Promise<Winner<Branches>>);
   }
 
   all<Branches extends RaceBranches>(name: string, branches: Branches): Promise<Values<Branches>> {
-    return this.#withSteps((steps) => steps.all(name, branches) as Promise<Values<Branches>>);
+    return this.#operate(name, (steps) => steps.all(name, branches) as Promise<Values<Branches>>);
   }
 
   continueWith(args: object): Promise<never> {
@@ -396,7 +399,8 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
 
   receive<Value, Topic extends string>(name: string, topics: Topic | readonly Topic[], options?: WaitOptions) {
     const list = [topics].flat();
-    return this.#withSteps(
+    return this.#operate(
+      name,
       (steps) =>
         steps.receive(name, list, this.#checked(name, 'receive', options, WAIT)?.timeoutMs) as Promise<
           ReceivedMessage<Topic, Value>
@@ -416,7 +420,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   }
 
   waitFor<Value>(name: string, options?: WaitOptions): Promise<Value> {
-    return this.#withSteps((steps) =>
+    return this.#operate(name, (steps) =>
       steps
         .waitForAny(name, [name], this.#checked(name, 'waitFor', options, WAIT)?.timeoutMs)
         .then(({ value }) => value as Value),
@@ -424,7 +428,8 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   }
 
   waitForAny<Value, Name extends string>(name: string, signals: readonly Name[], options?: WaitOptions) {
-    return this.#withSteps(
+    return this.#operate(
+      name,
       (steps) =>
         steps.waitForAny(name, signals, this.#checked(name, 'waitForAny', options, WAIT)?.timeoutMs) as Promise<
           Signal<Name, Value>
@@ -433,13 +438,13 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   }
 
   sleep(name: string, durationMs: Duration): Promise<void> {
-    return this.#withSteps((steps) =>
+    return this.#operate(name, (steps) =>
       steps.sleep(name, this.#checked(name, 'sleep', { durationMs }, { durationMs: 'ms' }).durationMs),
     );
   }
 
   sleepUntil(name: string, time: Time): Promise<void> {
-    return this.#withSteps((steps) => steps.sleepUntil(name, time));
+    return this.#operate(name, (steps) => steps.sleepUntil(name, time));
   }
 
   /**
@@ -511,5 +516,13 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     }
     result.catch(() => undefined);
     return result;
+  }
+
+  /** Like `#withSteps`, for a step or a wait, which the handler must await. */
+  #operate<Result>(name: string, operation: (steps: Steps) => Promise<Result>): Promise<Result> {
+    const result = this.#withSteps(operation);
+    const { functions, misuses } = this.#steps!;
+    // A replay does not enter a saved step, so it could not repeat the check there.
+    return functions.scope?.step ? result : misuses.unawaited.watch(name, functions.scope?.branch, result);
   }
 }

@@ -90,15 +90,14 @@ export function isOtherTask(task: string | null | undefined, names?: readonly st
  * that job, if it is not the message's.
  */
 export function conflictOf(message: Message, firstTask?: string, otherKey?: string): Error | undefined {
-  const { queue, id, jobId, names, hasChosenJobId } = message;
+  const { queue, id, jobId, names } = message;
   const conflict = (owner: string, remedy: string) =>
     new IdConflictError(
       `task ${names![0]} cannot use the id ${jobId ?? id} in queue ${queue}, because a job of ${owner} has it; ` +
         `put ${remedy} in the id`,
     );
   if (isOtherTask(firstTask, names)) return conflict(`task ${firstTask}`, "the task's name");
-  const borrowsId = names !== undefined && jobId === id && !hasChosenJobId;
-  return borrowsId && otherKey !== undefined ? conflict(`the key ${otherKey}`, 'the key') : undefined;
+  return names && jobId === id && otherKey !== undefined ? conflict(`the key ${otherKey}`, 'the key') : undefined;
 }
 
 export function checkPriority(priority = 0): void {
@@ -145,12 +144,12 @@ export function toStored(
   return json;
 }
 
-/** The broker's keys are per queue, so they include the task's name. */
-function debounceFields({ key, delayMs, maxWaitMs }: Checked<Debounce>, task?: string) {
+/** The broker's keys are per queue, so those of a task include its name and the job's partition. */
+function debounceFields({ key, delayMs, maxWaitMs }: Checked<Debounce>, task?: string, partition?: string) {
   if (typeof key !== 'string' && typeof key !== 'number')
     throw new TypeError('a debounce key must be a string or a number');
-  const debounceKey = task === undefined ? `${key}` : `${task}:${key}`;
-  checkName("a debounce key, with its task's name,", debounceKey, 200);
+  const debounceKey = task === undefined ? `${key}` : `${task}:${key}${partition === undefined ? '' : `@${partition}`}`;
+  checkName("a debounce key, with its task's name and key,", debounceKey, 200);
   checkRange('debounce.delayMs', delayMs, 0, Number.MAX_SAFE_INTEGER);
   if (maxWaitMs !== undefined) checkRange('debounce.maxWaitMs', maxWaitMs, 0, Number.MAX_SAFE_INTEGER);
   return { debounceKey, delayMs: Math.ceil(delayMs), maxWaitMs: maxWaitMs && Math.ceil(maxWaitMs) };
@@ -162,7 +161,7 @@ export function encode(
   track: boolean,
   names?: readonly string[],
 ): Message {
-  const debounce = options.debounce && debounceFields(options.debounce, task);
+  const debounce = options.debounce && debounceFields(options.debounce, task, options.partition);
   // The calls that replace each other share a job id, so each handle follows the job that runs.
   const {
     id,

@@ -203,7 +203,7 @@ class Task(Generic[P, R, E]):
         queue: One of the task's `other_queues`.
         connection: Enqueues in this connection's transaction instead of over HTTP.
         debounce: Replaces the waiting job with the same key. That key, after the task's name and a
-            colon, is the default `job_id` of a tracked task.
+            colon, and before `@` and any partition, is the default `job_id` of a tracked task.
         """
         if headers is not _KEEP and headers is not None:
             headers = {**(self._options.get("headers") or {}), **headers}

@@ -139,7 +139,7 @@ class Message:
     @property
     def _borrows_id(self) -> bool:
         """Whether it is a task's job whose job id is only the id of its message."""
-        return bool(self.names) and self.job_id == self.id and not self.has_chosen_job_id
+        return bool(self.names) and self.job_id == self.id
 
 
 @dataclass(frozen=True)
@@ -188,8 +188,9 @@ def encode(job: NewJob) -> Message:
     item = {"queue": job.queue, "transactionId": message_id, "payload": job.payload}
     key = None
     if debounce := job.debounce:
-        key = f"{job.task}:{debounce.key}" if job.task else str(debounce.key)
-        check_name("a debounce key, with its task's name,", key, 200)
+        owner = "" if job.partition is None else f"@{job.partition}"
+        key = f"{job.task}:{debounce.key}{owner}" if job.task else str(debounce.key)
+        check_name("a debounce key, with its task's name and key,", key, 200)
         item.update(debounceKey=key, delayMs=milliseconds("delay", debounce.delay))
         if debounce.max_wait is not None:
             item["maxWaitMs"] = milliseconds("max_wait", debounce.max_wait)

@@ -144,6 +144,7 @@ export class Lifecycle {
       }
       // A retry of the enclosing step reaches this operation again, and must get the same entry.
       if (operation.parent) this.#journal.entries.set(name, entry);
+      if (entry.kind !== 'failure') this.#misuses.unawaited.succeeded(name);
       const seq = entry.seq ?? 0;
       const failure = entry.kind === 'failure' ? (entry.value as SavedError) : undefined;
       // A failure is saved later than it happens, so its place is just behind the entry `after`. The fraction keeps the
@@ -321,6 +322,7 @@ export class Lifecycle {
       await replay.pause(operation, 'postponed', cause.delayMs);
     }
     const value = toSaved(cause, this.#handler.workflow);
+    this.#misuses.unawaited.failed(operation.name, value.message);
     const origins = this.#branches.originsOf(cause);
     // A new failure has no stored place, so it comes after every other outcome that is ready.
     await replay.finish(operation, Infinity);

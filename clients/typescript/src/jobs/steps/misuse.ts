@@ -11,6 +11,7 @@ import type { Journal } from './journal.js';
 import type { Replay } from './replay.js';
 import type { Failure, Operation } from './states.js';
 import type { StepJob } from './step-job.js';
+import { Unawaited } from './unawaited.js';
 
 /**
  * Handles the mistakes of one attempt. A method that takes an `operation` blocks that one, which is the caller's. Its
@@ -20,6 +21,7 @@ export class Misuses {
   /** Whether a misuse has ended the attempt, and at which operation. */
   hasFailed = false;
   failedAt?: string;
+  readonly unawaited = new Unawaited();
   readonly #job: StepJob;
   readonly #log: Logger;
   readonly #replay: Replay;
@@ -98,6 +100,19 @@ export class Misuses {
   /** Halts a workflow's attempt whose handler has left the branch that it once took after a saved failure. */
   leaveBranch(failure: Failure): void {
     this.#postpone(`${leftBranch(failure).message}; put any new step behind ${failure.value.next}`);
+  }
+
+  /**
+   * For an attempt that would complete its job. If an operation that nothing has awaited has failed, it returns the
+   * job's error. If one has not finished, it postpones the job.
+   */
+  checkAwaited(): StepError | undefined {
+    const dropped = this.unawaited.first;
+    if (!dropped) return undefined;
+    const text = `the handler has returned, and has never awaited ${dropped.name}`;
+    if (dropped.failure !== undefined) return new StepError(`${text}, which has failed: ${dropped.failure}`);
+    this.#postpone(`${text}; add an await`);
+    return undefined;
   }
 
   #postpone(text: string): void {

@@ -44,7 +44,7 @@ import {
   type Wait,
 } from '../../protocol/steps.js';
 import { toPolicy, type Handler, type Policy } from '../job.js';
-import { backoff, RELEASED, type Outcome } from '../outcome.js';
+import { backoff, outcomeOf, RELEASED, type Outcome } from '../outcome.js';
 import { areBranches, runAll } from './all.js';
 import type {
   Call,
@@ -184,6 +184,8 @@ export class Steps {
     if (!this.#rules.catchesHalts) this.functions.interrupt(replay.halted?.error);
     await this.#journal.flush();
     await this.#reported; // the broker would drop progress that arrives after the ack
+    const dropped = ending.status === 'completed' && !job.interruption && this.misuses.checkAwaited();
+    if (dropped) [ending, error] = [outcomeOf(dropped, this.#handler, 0), dropped];
     if (replay.halted?.outcome) return this.#releaseUnseen(replay.halted.outcome);
     // A halt has left an operation undone, so the job must not complete, even if its handler has returned.
     if (job.interruption && job.unfinishedBy && replay.halted) return RELEASED;

@@ -3,7 +3,7 @@
 //
 // The values and keys of the JSON text are numbered from 0, in their order. The record maps the name of a type to its
 // positions, each as the distance from the one before. docs/internals/worker-contract.md has the format.
-import { isMap, isSet } from 'node:util/types';
+import { isMap, isPromise, isSet } from 'node:util/types';
 import { toStored } from '../../protocol/message.js';
 import { MAX_STEP_BYTES, type Entry, type Types } from '../../protocol/steps.js';
 
@@ -15,6 +15,7 @@ export function encodeValue(value: unknown): { json: string; types?: Types } {
   const latest: Record<string, number> = {};
   let next = 0;
   const json = toStored(value, MAX_STEP_BYTES, function (_, each) {
+    if (isPromise(each)) throw new TypeError('it contains a promise that was not awaited');
     const hasKey = next > 0 && !Array.isArray(this);
     if (hasKey && ['undefined', 'function', 'symbol'].includes(typeof each)) return undefined;
     const position = next + Number(hasKey);

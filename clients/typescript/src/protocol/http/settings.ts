@@ -36,7 +36,7 @@ export interface TransportSettings {
   readonly brokers: readonly Broker[];
   readonly headers: Readonly<Record<string, string>>;
   readonly tls: TransportOptions['tls'];
-  /** If set, successful responses pass through `tagNumbers`. */
+  /** If set, successful responses pass through `tagNumbers` instead of `quoteLargeIntegers`. */
   readonly numberTag?: string;
 }
 

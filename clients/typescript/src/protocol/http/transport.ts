@@ -1,7 +1,7 @@
 // Sends requests to the brokers. Every request of this library is safe to repeat, so a network error, a temporary
 // status or a response that is not a broker's leads to another attempt, on the next broker if there are several.
 import { BrokerError, describe, lacksKey, QueenError, UnavailableError } from '../../base/errors.js';
-import { tagNumbers } from '../../base/exact-json.js';
+import { quoteLargeIntegers, tagNumbers } from '../../base/exact-json.js';
 import { warnOnce as logOnce, type Logger, type Warn } from '../../base/logger.js';
 import { now, pause } from '../../base/time.js';
 import { Link, type Response } from './link.js';
@@ -191,7 +191,8 @@ export class Transport {
 
   #withExactNumbers(response: Response): Response {
     const { numberTag } = this.settings;
-    return numberTag && response.status < 300 ? { ...response, text: tagNumbers(response.text, numberTag) } : response;
+    if (response.status >= 300) return response;
+    return { ...response, text: numberTag ? tagNumbers(response.text, numberTag) : quoteLargeIntegers(response.text) };
   }
 
   #noteSuccess({ url }: Link, { warnings }: Response): void {
