@@ -31,8 +31,8 @@ class Debouncing(Scenario):
         self.create_queue()
         worker = self.worker()
         sent = [worker.send([{**call(n, delayMs=delay), "partition": key}])[0]
-                for n, key, delay in [(0, "a", HOUR), (1, "b", 1), (2, "a", 1)]]
-        self.assertEqual([each["jobId"] for each in sent], ["step:7@a", "step:7@b", "step:7@a"])
+                for n, key, delay in [(0, "a", HOUR), (1, "b@c", 1), (2, "a", 1)]]
+        self.assertEqual([each["jobId"] for each in sent], ["step:7@a", "step:7@b%40c", "step:7@a"])
         self.assertEqual([worker.job("result", each["jobId"])["value"] for each in sent], [2, 1, 2])
 
     def test_a_call_replaces_an_older_one_that_waits_for_a_retry(self):

@@ -64,6 +64,20 @@ export default function () {
     assert.equal(state, 'completed');
   });
 
+  it('lets a task leave a step running, and never repeats it for a wait that it has dropped', async () => {
+    const app = new App('http://127.0.0.1:1', { logger: { info() {}, warn() {}, error() {} } });
+    const jobs = capture(app);
+    const task = app.task('audit', { track: true }, ({ waits }, job) => {
+      void (waits ? job.waitFor('approved') : job.step('log', () => new Promise(setImmediate)));
+    });
+    for (const waits of [false, true]) await task.enqueue({ waits });
+    await jobs.run({ throwOnFailure: false });
+    assert.deepEqual(
+      jobs.enqueued.map(({ state }) => state),
+      ['completed', 'dead'],
+    );
+  });
+
   it('cannot store a promise in the value of a step', async () => {
     const { errors } = await run({}, (_, job) => job.step('all', () => [1, 2].map(async (n) => n)));
     assert.match(errors.at(-1), /value of step all cannot be stored: .*promise/);

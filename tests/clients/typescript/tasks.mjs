@@ -9,11 +9,20 @@ import { broker, createApp, createProxy } from './support.mjs';
 const fail = () => Promise.reject(new Error('no luck'));
 
 export default function () {
+  it('takes an empty partition for the default one', async (t) => {
+    const app = createApp(t);
+    const task = app.task('one', { queue: await broker.queue(), track: true }, () => 1);
+    const handle = await task.enqueue({}, { partition: '' });
+    app.serve();
+    assert.equal(await handle.result(), 1);
+  });
+
   it('gets an integer that a number would round as a string of its digits', async (t) => {
     const app = createApp(t);
     const queue = await broker.queue();
-    const numbers = '[1234567890123456789,-9007199254740993,9007199254740991,1152921504606847000,0.1234567890123456]';
-    const expected = ['1234567890123456789', '-9007199254740993', 2 ** 53 - 1, 2 ** 60, 0.1234567890123456];
+    const numbers =
+      '[1234567890123456789,-9007199254740993,9007199254740991,1152921504606847000,2500000000000000000000,0.1234567890123456]';
+    const expected = ['1234567890123456789', '-9007199254740993', 2 ** 53 - 1, 2 ** 60, 2.5e21, 0.1234567890123456];
     const exact = JSON.parse(numbers, (_, value, { source }) => (source ? JSON.rawJSON(source) : value));
     app.workflow('echo', { queue }, async ({ ids }, job) => [ids, await job.waitFor('more')]);
     await broker.call('push', { items: [{ queue, jobId: 'j', payload: { task: 'echo', args: { ids: exact } } }] });

@@ -27,7 +27,9 @@ export function tagNumbers(json: string, tag: string): string {
 export function quoteLargeIntegers(json: string): string {
   // The first pattern is the fastest way to pass over a usual response. The second passes over its fractions.
   if (!/\d{16}/.test(json) || !/[:,[]\s*-?\d{16,}\s*[,\]}]/.test(json)) return json;
-  return quoteNumbers(json, '', (number) => /^-?\d+$/.test(number) && isRounded(number));
+  // PostgreSQL writes a number such as 2.5e21 with all its digits.
+  const isChanged = (integer: string) => Number(integer).toLocaleString('en', { useGrouping: false }) !== integer;
+  return quoteNumbers(json, '', (number) => /^-?\d{16,}$/.test(number) && isChanged(number));
 }
 
 /** Serializes a value, and turns the strings of `tagNumbers` into numbers again. */

@@ -212,7 +212,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     // A job id that is only the message's id may pass to a job of another key. A hook may have changed the key.
     let key: string | undefined;
     const receipt = await this.#producer.push(queue, payload, pushed, this.#names, track, ({ options: sent }) => {
-      if ((sent.jobId ?? sent.id) === sent.id && !sent.debounce) key = sent.partition ?? 'Default';
+      if ((sent.jobId ?? sent.id) === sent.id && !sent.debounce) key = sent.partition || 'Default';
     });
     return new JobHandle(this.#producer, queue, receipt.jobId!, receipt, this.#names, key) as Enqueued;
   }

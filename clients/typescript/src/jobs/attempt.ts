@@ -365,6 +365,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     return this.#operate(
       name,
       (steps) => steps.step(name, run, this.#checked(name, 'step', options, STEP)) as Promise<StepValue<Value>>,
+      /* isStep */ true,
     );
   }
 
@@ -519,10 +520,11 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   }
 
   /** Like `#withSteps`, for a step or a wait, which the handler must await. */
-  #operate<Result>(name: string, operation: (steps: Steps) => Promise<Result>): Promise<Result> {
+  #operate<Result>(name: string, operation: (steps: Steps) => Promise<Result>, isStep = false): Promise<Result> {
     const result = this.#withSteps(operation);
     const { functions, misuses } = this.#steps!;
     // A replay does not enter a saved step, so it could not repeat the check there.
-    return functions.scope?.step ? result : misuses.unawaited.watch(name, functions.scope?.branch, result);
+    if (functions.scope?.step) return result;
+    return misuses.unawaited.watch({ name, branch: functions.scope?.branch, isStep }, result);
   }
 }

@@ -148,7 +148,8 @@ export function toStored(
 function debounceFields({ key, delayMs, maxWaitMs }: Checked<Debounce>, task?: string, partition?: string) {
   if (typeof key !== 'string' && typeof key !== 'number')
     throw new TypeError('a debounce key must be a string or a number');
-  const debounceKey = task === undefined ? `${key}` : `${task}:${key}${partition === undefined ? '' : `@${partition}`}`;
+  const owner = partition ? `@${partition.replace(/[%@]/g, encodeURIComponent)}` : '';
+  const debounceKey = task === undefined ? `${key}` : `${task}:${key}${owner}`;
   checkName("a debounce key, with its task's name and key,", debounceKey, 200);
   checkRange('debounce.delayMs', delayMs, 0, Number.MAX_SAFE_INTEGER);
   if (maxWaitMs !== undefined) checkRange('debounce.maxWaitMs', maxWaitMs, 0, Number.MAX_SAFE_INTEGER);

@@ -188,7 +188,8 @@ def encode(job: NewJob) -> Message:
     item = {"queue": job.queue, "transactionId": message_id, "payload": job.payload}
     key = None
     if debounce := job.debounce:
-        owner = "" if job.partition is None else f"@{job.partition}"
+        partition = "" if job.partition is None else str(job.partition)
+        owner = partition and "@" + partition.replace("%", "%25").replace("@", "%40")
         key = f"{job.task}:{debounce.key}{owner}" if job.task else str(debounce.key)
         check_name("a debounce key, with its task's name and key,", key, 200)
         item.update(debounceKey=key, delayMs=milliseconds("delay", debounce.delay))
@@ -217,7 +218,7 @@ def encode(job: NewJob) -> Message:
         item["headers"] = job.headers
     data = to_json(item).encode(errors="backslashreplace")  # surrogates become JSON escapes
     return Message(job.queue, message_id, job_id, data.decode(), len(data), job._has_chosen_job_id,
-                   job._names, item.get("partition", "Default"))
+                   job._names, item.get("partition") or "Default")
 
 
 def to_start(message: Message, queue: str, job_id: str) -> str:

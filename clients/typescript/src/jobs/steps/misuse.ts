@@ -104,13 +104,14 @@ export class Misuses {
 
   /**
    * For an attempt that would complete its job. If an operation that nothing has awaited has failed, it returns the
-   * job's error. If one has not finished, it postpones the job.
+   * job's error. So it does for a task's unfinished wait, because a task would repeat its work if it were postponed.
    */
   checkAwaited(): StepError | undefined {
     const dropped = this.unawaited.first;
     if (!dropped) return undefined;
     const text = `the handler has returned, and has never awaited ${dropped.name}`;
     if (dropped.failure !== undefined) return new StepError(`${text}, which has failed: ${dropped.failure}`);
+    if (!this.#replay.rules.resumes) return new StepError(text);
     this.#postpone(`${text}; add an await`);
     return undefined;
   }

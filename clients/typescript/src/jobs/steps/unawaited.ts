@@ -22,6 +22,8 @@ class Watched<Value> extends Promise<Value> {
 interface Dropped {
   readonly name: string;
   readonly branch?: Branch;
+  /** A step may run in the background, so only its failure counts. */
+  readonly isStep: boolean;
   /** Describes its error, if it has failed. */
   failure?: string;
 }
@@ -32,15 +34,17 @@ export class Unawaited {
 
   /** The loser of a race does not count, because it was stopped before it could await its operation. */
   get first(): Dropped | undefined {
-    return [...this.#operations.values()].find(({ branch }) => !branch?.hasLost);
+    return [...this.#operations.values()].find(
+      ({ branch, isStep, failure }) => !branch?.hasLost && (!isStep || failure !== undefined),
+    );
   }
 
   /** Returns the promise for the handler. */
-  watch<Value>(name: string, branch: Branch | undefined, result: Promise<Value>): Promise<Value> {
+  watch<Value>(operation: Dropped, result: Promise<Value>): Promise<Value> {
     const watched = new Watched<Value>((resolve, reject) => void result.then(resolve, reject));
     watched.catch(() => undefined); // the handler may await it after it has been rejected
-    this.#operations.set(name, { name, branch });
-    watched.onAwait = () => this.#operations.delete(name);
+    this.#operations.set(operation.name, operation);
+    watched.onAwait = () => this.#operations.delete(operation.name);
     return watched;
   }
 
