@@ -3,7 +3,9 @@ import itertools
 from typing import Any
 
 from harness.scenario import steps
-from queen_broker import BrokerError, BufferFullError, PartialEnqueueError, UnavailableError
+from queen_broker import (
+    BrokerError, BufferFullError, PartialEnqueueError, UnavailableError, current_job)
+from queen_broker.testing import capture
 
 from .case import WorkerCase
 
@@ -58,6 +60,23 @@ class Bulk(WorkerCase):
         app.task(queue=self.queue, name="step", remote=True)(lambda n: None).enqueue_many(rows())
         self.assertEqual([(each["data"]["args"]["n"], each["headers"]["customer"])
                           for each in self.broker.take(self.queue)], [(["a"], "a"), (["b"], "b")])
+
+    def test_each_child_gets_the_arguments_that_its_call_was_made_with(self) -> None:
+        app, seen = self.app(), []
+        child = app.task(name="child")(lambda chunk: seen.append(chunk))
+
+        @app.workflow
+        def parent() -> None:
+            chunk, calls = [], []
+            for row in 1, 2:
+                chunk[:] = [row]
+                calls.append(child.call(chunk))
+            current_job().children("all", calls)
+
+        with capture(app) as jobs:
+            parent.enqueue()
+            jobs.run()
+        self.assertEqual(seen, [[1], [2]])
 
     def test_each_job_can_have_its_own_id(self) -> None:
         task = self.task()

@@ -78,6 +78,26 @@ export default function () {
     );
   });
 
+  it('gives each child the arguments that its call was made with', async () => {
+    const app = new App('http://127.0.0.1:1');
+    const jobs = capture(app);
+    const child = app.task('child', {}, () => {});
+    const parent = app.workflow('parent', {}, async (_, job) => {
+      const args = { rows: [] };
+      const calls = [1, 2].map((row) => {
+        args.rows[0] = row;
+        return child.call(args);
+      });
+      await job.children('all', calls);
+    });
+    await parent.enqueue({});
+    await jobs.run();
+    assert.deepEqual(
+      jobs.enqueued.slice(1).map(({ args }) => args.rows),
+      [[1], [2]],
+    );
+  });
+
   it('cannot store a promise in the value of a step', async () => {
     const { errors } = await run({}, (_, job) => job.step('all', () => [1, 2].map(async (n) => n)));
     assert.match(errors.at(-1), /value of step all cannot be stored: .*promise/);

@@ -46,6 +46,18 @@ export function checkRestored(task: string, given: object, input: unknown, outpu
   visit(given, input, output);
 }
 
+/** Copies the arrays and plain objects of a value, so that later changes do not reach it. The checks see the same. */
+export function snapshot<Value>(value: Value, copies = new Map<unknown, unknown>()): Value {
+  if (typeof value !== 'object' || value === null) return value;
+  if (copies.has(value)) return copies.get(value) as Value;
+  const isArray = Array.isArray(value);
+  if (!isArray && (convertsItself(value) || hasMethods(value) || !isRecord(value))) return value;
+  const copy = (isArray ? value.slice() : { ...value }) as Members;
+  copies.set(value, copy);
+  for (const [key, each] of Object.entries(copy)) copy[key] = snapshot(each, copies);
+  return copy as Value;
+}
+
 function membersOf(value: object): Members {
   return (convertsItself(value) ? value.toJSON() : value) as Members;
 }

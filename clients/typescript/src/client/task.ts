@@ -4,7 +4,7 @@ import { toTime, type Duration, type Time } from '../base/durations.js';
 import { ErrorClasses, type ErrorClass } from '../base/error-names.js';
 import { checkRange, StepOverrunError } from '../base/errors.js';
 import { checkOptions, limitArguments, type Checked, type Table } from '../base/options.js';
-import { checkArguments, checkRestored, requireUnchanged } from '../base/round-trip.js';
+import { checkArguments, checkRestored, requireUnchanged, snapshot } from '../base/round-trip.js';
 import type { Attempt } from '../jobs/attempt.js';
 import {
   BATCH,
@@ -223,6 +223,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     if (delayMs || at || debounce || connection) {
       throw new TypeError('a child cannot have a delay, debounce or a connection');
     }
+    [args, given] = snapshot([args, given]); // they are encoded later, and a loop may reuse them
     const encoder =
       (isInvoked: boolean): Call['encode'] =>
       async (isEncrypted, leastPriority = 0, source) => {

@@ -2,6 +2,8 @@
 import json
 import sys
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from copy import deepcopy
 from datetime import tzinfo
 from functools import update_wrapper
 from time import time
@@ -142,6 +144,8 @@ class Task(Generic[P, R, E]):
         # workflow cannot catch its error.
         if not is_in_workflow():
             self._signature.bind(*args, **kwargs)
+        with suppress(Exception):  # `encode` rejects a value that cannot be copied
+            args, kwargs = deepcopy((args, kwargs))  # a loop may reuse them
 
         async def encode(
             is_async: bool, source: str | None, is_invoked: bool, priority: int
