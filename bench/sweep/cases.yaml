@@ -345,7 +345,6 @@ cases:
     max_items: 1000
   - request: POST /api/v1/partitions/changed {"entries":[{"queue":"main","limit":1}]}
     expect: '"lastOffset"'
-    linear_if_empty: [partitions]
   - request: POST /api/v1/consumer-groups/positions {"consumerGroup":"g","entries":[<${items}:{"queue":"main","partition":"p"}>]}
     max_items: 10000
   - variant: all

@@ -69,9 +69,13 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._changed_page(
     p_qid uuid, p_since timestamptz, p_after text, p_limit integer)
 RETURNS jsonb
-LANGUAGE plpgsql STABLE SET plan_cache_mode = force_custom_plan AS $$
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_custom_plan SET enable_sort = on AS $$
 DECLARE
-    v_page jsonb[] := ARRAY(
+    v_page jsonb[];
+BEGIN
+    -- Without a time, every partition counts, so the index of names is the best whatever the statistics say.
+    PERFORM set_config('enable_sort', 'off', true) WHERE p_since <= 'epoch';
+    v_page := ARRAY(
         SELECT jsonb_build_object(
             'id', p.id, 'name', p.name, 'lastOffset', p.last_offset, 'logStart', p.log_start,
             'lastWriteAt', queen._iso(greatest(p.last_write_at, p.newest_at)))
@@ -81,7 +85,6 @@ DECLARE
                 AND greatest(p.last_write_at, p.newest_at) >= p_since
               ORDER BY p.name LIMIT p_limit + 1) p
         ORDER BY p.name);
-BEGIN
     RETURN jsonb_build_object('partitions', v_page[:p_limit], 'next', CASE
         WHEN cardinality(v_page) > p_limit
         THEN encode(convert_to(v_page[p_limit] ->> 'name', 'UTF8'), 'hex') END);

@@ -54,8 +54,9 @@ BEGIN
     IF NOT FOUND THEN
         RETURN cardinality(v_rows) > 0 OR v_staged;
     END IF;
-    v_pids := ARRAY(SELECT p.id FROM queen.log_partitions p WHERE p.queue_id = v_qid
-                    ORDER BY p.id FOR UPDATE);
+    -- With an equality, the index of all ids would provide the order, and be read whole.
+    v_pids := ARRAY(SELECT p.id FROM queen.log_partitions p WHERE p.queue_id BETWEEN v_qid AND v_qid
+                    ORDER BY p.queue_id, p.id FOR UPDATE);
     PERFORM 1 FROM queen.log_consumers c WHERE c.partition_id = ANY (v_pids)
     ORDER BY c.partition_id, c.consumer_group FOR UPDATE;
     -- By hand in sets; the cascades would run a statement for each partition, and the sidecar has

@@ -20,19 +20,21 @@ LANGUAGE sql STABLE AS $$
     WHERE c.attempt_offset IS NOT NULL
 $$;
 
--- How many messages of a cursor wait for a retry delay, if p_leased are leased. The others are visible or were never
--- delivered, so it counts whichever side has fewer runs.
-CREATE OR REPLACE FUNCTION queen._delayed_count(
-    p_cursor queen.log_consumers, p_leased bigint, p_now timestamptz, OUT delayed bigint)
+-- How many messages of a cursor are leased individually, and how many wait for a retry delay. The others are visible or
+-- were never delivered, so it counts whichever side has fewer runs. With a sort, the planner could read all runs.
+CREATE OR REPLACE FUNCTION queen._hidden_counts(
+    p_cursor queen.log_consumers, p_now timestamptz, OUT leased bigint, OUT delayed bigint)
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET enable_sort = off AS $$
 DECLARE
     v_later timestamptz := p_now + interval '1 microsecond';
     v_first timestamptz := CASE WHEN p_cursor.shared THEN p_cursor.lease_expires_at ELSE '-infinity' END;
     v_limit bigint := 16;
 BEGIN
+    SELECT n.messages INTO leased FROM queen._count_runs(p_cursor, '{leased}', v_later, 'infinity', NULL) n;
+    delayed := CASE WHEN leased = p_cursor.unfinished THEN 0 END;
     WHILE delayed IS NULL LOOP
         SELECT coalesce(
-            (SELECT coalesce(p_cursor.unfinished, 0) - p_leased - n.messages - w.messages
+            (SELECT coalesce(p_cursor.unfinished, 0) - leased - n.messages - w.messages
              FROM queen._count_runs(p_cursor, '{released,leased}', v_first, p_now, v_limit) n,
                   queen._count_runs(p_cursor, '{waiting}', v_first, 'infinity', v_limit) w),
             (SELECT n.messages FROM queen._count_runs(p_cursor, '{released}', v_later, 'infinity', v_limit) n))
@@ -40,14 +42,6 @@ BEGIN
         v_limit := v_limit * 8;
     END LOOP;
 END $$;
-
--- How many messages of a cursor are leased individually, and how many wait for a retry delay. The planner inlines this.
-CREATE OR REPLACE FUNCTION queen._hidden_counts(c queen.log_consumers, p_now timestamptz)
-RETURNS TABLE (leased bigint, delayed bigint)
-LANGUAGE sql STABLE AS $$
-    SELECT n.messages, CASE WHEN n.messages = c.unfinished THEN 0 ELSE queen._delayed_count(c, n.messages, p_now) END
-    FROM queen._count_runs(c, '{leased}', p_now + interval '1 microsecond', 'infinity', NULL) n OFFSET 0
-$$;
 
 -- Since when a cursor has had a message that waits for a consumer; null if it has none. p_done is its last finished
 -- offset. A message does not wait while it is leased, backs off or is held by a limit of its key. With ordering, those

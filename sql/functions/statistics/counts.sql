@@ -117,7 +117,7 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
         SELECT sum(n.leased)::bigint AS leased, sum(n.delayed)::bigint AS delayed
         FROM queen.log_consumers c,
              queen._hidden_counts(c, p_now) n
-        WHERE k.delivered_to IS NOT NULL AND c.partition_id = p.id AND c.unfinished IS NOT NULL) h ON true
+        WHERE k.delivered_to IS NOT NULL AND c.partition_id = p.id AND c.unfinished > 0) h ON true
     CROSS JOIN LATERAL (
         SELECT count(*) AS dead,
                count(DISTINCT l."offset") FILTER (
@@ -136,7 +136,7 @@ RETURNS TABLE (pid uuid, name text, newest_at timestamptz, last_offset bigint, d
 LANGUAGE sql STABLE ROWS 1000 AS $$
     SELECT p.id, p.name, p.newest_at, p.last_offset, d.done,
            greatest(p.last_offset - coalesce(c.delivered_to - c.unfinished, d.done), 0),
-           CASE WHEN c.unfinished IS NOT NULL THEN h.leased
+           CASE WHEN c.unfinished IS NOT NULL THEN coalesce(h.leased, 0)
                 WHEN queen._is_leased(c.whole, p_now)
                 THEN least(greatest(c.batch_end - d.done, 0), greatest(p.last_offset - d.done, 0))
                 ELSE 0 END,
@@ -153,7 +153,7 @@ LANGUAGE sql STABLE ROWS 1000 AS $$
         WHERE l.partition_id = p.id AND l.consumer_group = p_group OFFSET 0) c ON true
     LEFT JOIN LATERAL (
         SELECT * FROM queen._hidden_counts(c.whole, p_now)
-        WHERE c.unfinished IS NOT NULL OFFSET 0) h ON true
+        WHERE c.unfinished > 0 OFFSET 0) h ON true
     CROSS JOIN LATERAL (
         SELECT greatest(p.log_start - 1, CASE
             WHEN c.partition_id IS NOT NULL THEN c.committed
