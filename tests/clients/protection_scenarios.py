@@ -103,7 +103,8 @@ class Warnings(Scenario):
         self.create_queue(**ENCRYPTED)
         self.worker().send(calls([0]))
         self.events.wait("end")
-        self.create_queue()
+        self.broker.call("configure", {"queue": self.queue, "mode": "merge",
+                                       "options": {"encryptionEnabled": False}})
         eventually(lambda: self.lines("no longer encrypted"))
 
     def test_a_producer_that_declares_encryption_may_only_push(self) -> None:

@@ -169,7 +169,7 @@ class Versions(Scenario):
         first = self.start(0, env=QUICK, released=PREVIOUS)  # before the database is upgraded
         eventually(lambda: self.counts(0))
         first.stop()
-        before = old.options(self.queue)
+        before = {**old.options(self.queue), "ttl": 0}  # that release reports 3600 for no ttl
         self.broker = self.second_broker(KEY)
         self.assertLessEqual(before.items(), self.broker.options(self.queue).items())
 
