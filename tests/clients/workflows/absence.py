@@ -70,6 +70,9 @@ class Absence(FlowScenario):
     def test_the_outcome_does_not_depend_on_the_worker(self) -> None:
         self.check(range(20))
 
+    def test_nor_does_it_if_a_race_precedes_one_of_two_receives_for_a_topic(self) -> None:
+        self.check(range(297, 298))
+
     @slow
     def test_many_more(self) -> None:
         self.check(range(100, 400))

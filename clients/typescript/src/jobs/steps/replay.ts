@@ -27,7 +27,7 @@ import { RELEASED, UNDECRYPTABLE, type Outcome } from '../outcome.js';
 import type { Branches } from './branches.js';
 import { holdsBack, yieldsTo } from './rivals.js';
 import type { Rules } from './rules.js';
-import { Operation, PHASES, type Phase, type Scope, type Sort, type State } from './states.js';
+import { byDeclaration, Operation, PHASES, type Phase, type Scope, type Sort, type State } from './states.js';
 import type { StepJob } from './step-job.js';
 import { StoredEvents } from './stored-events.js';
 import { Takes } from './takes.js';
@@ -462,7 +462,7 @@ export class Replay {
     if ((idle || starting.length > 0) && this.#branches.hasUnsaved) return this.#saveFailures();
     if (starting.length > 0) return starting.forEach((each) => this.#resume(each, 'active'));
     const overdue = inState('waiting').filter(({ wait }) => this.storedEvents.has(wait!));
-    const waits = busy && holdsBack(this.operations, overdue) ? [] : inState('waiting');
+    const waits = busy && holdsBack(this.operations, overdue) ? [] : inState('waiting').sort(byDeclaration);
     const yielding = inState('queued').filter((each) => yieldsTo(each, waits));
     if (yielding.length > 0) return void this.#poll(waits, yielding);
     const hasMoved = this.#moves !== this.#movesAtPoll;

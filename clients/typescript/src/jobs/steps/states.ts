@@ -115,6 +115,8 @@ export class Branch {
     /** The name of the race. It is missing in `job.all`. */
     readonly race: string | undefined,
     readonly name: string,
+    /** Its place among its siblings. */
+    readonly index: number,
     /** The branch that has made that call, if they are nested. */
     readonly outer?: Branch,
   ) {}
@@ -122,7 +124,7 @@ export class Branch {
   /** Returns the branches of one call. */
   static create(names: readonly string[], race: string | undefined, outer?: Branch): Branch[] {
     const call = Symbol();
-    return names.map((name) => new Branch(call, race, name, outer));
+    return names.map((name, index) => new Branch(call, race, name, index, outer));
   }
 
   isSiblingOf(other: Branch): boolean {
@@ -181,6 +183,18 @@ export class Branch {
   get willLose(): boolean {
     return this.isKnownLoser || (this.outer?.willLose ?? false);
   }
+}
+
+/**
+ * Sorts operations as the branches of `job.all` are declared. Of two receives for one topic, the broker prefers the last
+ * in the list, and the order in which they were reached can depend on the worker's timing.
+ */
+export function byDeclaration(one: Operation, other: Operation): number {
+  const [first, second] = [one, other].map(({ branches }) =>
+    branches.filter(({ race }) => race === undefined).reverse(),
+  );
+  const parting = first!.findIndex((each, depth) => each.index !== second![depth]?.index);
+  return parting < 0 ? first!.length - second!.length : first![parting]!.index - (second![parting]?.index ?? -1);
 }
 
 /**

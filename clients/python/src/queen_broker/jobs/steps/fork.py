@@ -41,8 +41,8 @@ class Fork:
         self, replay: Replay, attempt: Attempt, functions: Functions, race: str | None
     ) -> None:
         step, call = replay.enclosing(), object()
-        self.branches = {each: Branch(attempt, call, race, step, outer=replay.branch_in(step))
-                         for each in functions}
+        self.branches = {each: Branch(attempt, call, race, step, replay.branch_in(step), index)
+                         for index, each in enumerate(functions)}
         self._replay = replay
         self._functions = functions
         self._outcome: Winner | BaseException | None = None

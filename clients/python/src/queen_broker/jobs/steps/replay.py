@@ -486,7 +486,7 @@ class Replay:
         then ends the attempt.
         """
         journal, attempt, now = self._journal, self._attempt, monotonic()
-        waits = sorted((each for each in live if each.state == "waiting"), key=lambda it: it.number)
+        waits = sorted((each for each in live if each.state == "waiting"), key=lambda it: it.place)
         rest = min((each.due - now for each in live if each.state == "resting"
                     and not self.stops.is_held_back(each)), default=math.inf)
         # The job normally stays on its worker while a step runs. It does not for the blocking wait

@@ -196,6 +196,8 @@ class Branch:
     """The step in whose function the race runs, if any."""
     outer: "Branch | None"
     """The branch of another race in which this race runs, if any."""
+    index: int
+    """Its place among its siblings."""
     is_known_loser: bool = False
     """Whether an earlier attempt has saved that this branch cannot win."""
     is_withdrawn: bool = False
@@ -340,6 +342,15 @@ class Operation:
     def branches(self) -> Iterable[Branch]:
         """The branches of all races around the operation, from the innermost outwards."""
         return self.branch.with_outer() if self.branch else ()
+
+    @property
+    def place(self) -> tuple[list[int], int]:
+        """Sorts waits as the branches of `Job.all` are declared, and otherwise as they were called.
+
+        Of two receives for one topic, the broker prefers the last in the list, and the order of the
+        branches' calls can depend on the worker's timing.
+        """
+        return [each.index for each in self.branches if each.race is None][::-1], self.number
 
     @property
     def has_lost(self) -> bool:
