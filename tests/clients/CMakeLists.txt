@@ -22,7 +22,7 @@ foreach(language IN ITEMS python typescript)
   queen_clients_test(${language}_lint sdk 100)
   queen_clients_test(${language}_library sdk 600)
   foreach(step IN ITEMS ${language} ${language}_features ${language}_workers ${language}_streams ${language}_steps
-      ${language}_workflows)
+      ${language}_workflows ${language}_absence)
     queen_clients_test(${step} sdk 600)
     queen_clients_test(${step}_slow slow 900 ${step} --slow)
   endforeach()

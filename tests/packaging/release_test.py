@@ -1,5 +1,6 @@
 """Runs tools/release, and upgrades an application from the previous release's libraries."""
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -77,7 +78,7 @@ class Libraries(unittest.TestCase):
             self.assertEqual(call(folder, python, "-m", "queen_broker", "--version"),
                              f"queen-broker {VERSION}\n")
 
-    def test_an_application_upgrades_and_runs_unchanged(self):
+    def test_an_application_upgrades_with_the_edit_of_the_changelog(self):
         old = scratch(self)
         previous.export(old, "clients", "examples/workers")
         app, python = self.python_application()
@@ -93,6 +94,8 @@ class Libraries(unittest.TestCase):
 
         call(app, *pip, "install", "--upgrade", self.wheel)
         call(app, "npm", "install", "--ignore-scripts", self.tarball)
+        for tasks in app.glob("tasks.*"):
+            tasks.write_text(re.sub(", strict(=True|: true)", "", tasks.read_text()))
         for command, module, producer in [
             ([python, "-m", "queen_broker"], "tasks:app", ["node", "producer.mjs", "bob"]),
             (["node_modules/.bin/queen-broker"], "tasks.mjs", [python, "producer.py", "cy"]),

@@ -146,7 +146,7 @@ class Interpreter {
 
   async withdraw() {
     const { signal } = this.job;
-    await this.cancel();
+    await (this.withdrawal ??= this.cancel()); // a second one could hit the job that reuses the id
     this.report('withdrawn');
     // The library's own field does not tell the step of a deploy or an outage, which may come first.
     while (!('stopReason' in this.job ? this.job.stopReason : this.job.stopping) && !signal.aborted) await sleep(10);

@@ -151,6 +151,7 @@ class Interpreter:
         self.job = current_job()
         self.id = self.job.payload["args"].get("key") or self.job.job_id
         self.is_async = is_async
+        self.first_withdrawal = threading.Lock()
         self.branches = []  # the event loop does not keep its tasks
 
     def report(self, event, **fields):
@@ -191,8 +192,10 @@ class Interpreter:
         await handle.cancel_async() if self.is_async else handle.cancel()
 
     async def withdraw(self) -> None:
-        await self.cancel()
-        self.report("withdrawn")
+        # A second cancellation could hit the job that reuses the id.
+        if self.first_withdrawal.acquire(blocking=False):
+            await self.cancel()
+            self.report("withdrawn")
         # The field does not tell the step of a deploy or an outage, which may come first.
         while not (vars(self.job).get("_stopping") or vars(self.job).get("stopping")
                    or self.job.interruption):
