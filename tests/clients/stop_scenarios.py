@@ -1,11 +1,13 @@
 """How a cancellation, a shutdown, an outage or a timeout stops a workflow's steps."""
 import itertools
+import time
+from collections.abc import Iterator
 
 from harness.flows import Flow, FlowScenario, also
 from harness.programs import (
-    HOUR, attempt, hold, mark, nap, nest, race, step, together, wait,
+    HOUR, attempt, children, hold, mark, nap, nest, race, step, together, wait,
 )
-from harness.scenario import LANGUAGE
+from harness.scenario import LANGUAGE, only
 from support.runner import slow
 
 OVERRUN = "StepOverrunError step {} timed out after 0.02 s"
@@ -163,6 +165,24 @@ class InterruptibleInWorkers(InterruptibleScenario):
         self.app.events.wait_for_log("lost its lease")
         proxy.is_down = False
         self.assertEqual(flow.wait("ended")[0]["interruption"], "lease_lost")
+
+
+class SlowReads(FlowScenario):
+    @only("python")  # TypeScript ends the attempt instead, once its steps have finished
+    def test_a_read_of_children_that_outlasts_a_lease_interrupts_no_step(self) -> None:
+        self.own_app(leaseTime=2).work(proxy := self.app.proxy(), graceMs=HOUR)
+
+        def outage() -> Iterator[object]:
+            end = time.monotonic() + 4  # it begins with the first read
+            while time.monotonic() < end:
+                yield 503, {}, {"error": "starting"}
+
+        proxy.inject("jobs", outage())
+        flow = self.submit(together([children("rows", 1, dead=[], outcomes=True), step("read")],
+                                    [step("mail", gate="go")]))
+        flow.wait("ran", name="read")
+        flow.open("go")
+        self.assertEqual(flow.result(), [[[[0], "read#1"], ["mail#1"]]])
 
 
 class FailingSaves(FlowScenario):

@@ -22,7 +22,7 @@ from ...client.outbox import take
 from ...errors import BrokerError, UnavailableError, is_invalid, is_not_found
 from ...jobs.job import Job
 from ...jobs.steps.journal import NO_RESPONSE, OUTPUT_KINDS, lacks_key, new_response
-from ...protocol.message import job_path
+from ...protocol.message import REPLAY_LISTING, job_path
 from ..common.delivery import Delivery
 from ..common.logs import worker_logger
 from ..common.state import LEASE_PAUSE, WorkerState
@@ -102,8 +102,11 @@ class StepRequests:
     def _start(self, job: Delivery, kind: str, text: str, response: Future[Any]) -> None:
         """Handles a call of `link` in the control loop."""
         async def send(path: str, body: str | None, expect: str) -> None:
-            # After the length of a lease, the job must run again anyway.
-            deadline = monotonic() + job.lease.seconds
+            # After the length of a lease, the job must run again anyway. But giving up interrupts
+            # it, so a request about children leaves its running steps their grace period.
+            is_first_read = kind == "notice" or text == REPLAY_LISTING
+            grace = 0 if is_first_read else self._state.options.grace_seconds
+            deadline = monotonic() + job.lease.seconds + grace
             result = await self._request(path, body, expect, deadline)
             has_read = kind == "read" and "status" not in result  # only a failed read has a status
             # After `certain_until`, the lease may have expired without the worker's knowledge.
