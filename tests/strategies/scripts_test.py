@@ -13,7 +13,7 @@ from support.waiting import eventually
 RECIPES = Path(__file__).resolve().parents[2] / "examples/scripts"
 CONFIG = """
 plugins:
-  - {name: policy, path: script.so, options: {%s, wait: 5m, max_wait: 1h}}
+  - {name: policy, path: script.so, %soptions: {%s, wait: 5m, max_wait: 1h}}
   - {name: timers, path: timers.so}
 candidates: {default: policy}
 """
@@ -21,16 +21,18 @@ INLINE = "script: 'function rank() return 0 end'"
 
 
 @functools.cache
-def scripted_broker():
-    broker = Broker(CONFIG % INLINE)
+def scripted_broker(isolated):
+    broker = Broker(CONFIG % ("" if isolated else "isolate: false, ", INLINE))
     config = broker.folder / "queen.yaml"
     config.write_text(config.read_text().replace(INLINE, "file: policy.lua"))
     return broker
 
 
 class ScriptCase(Scenario):
+    isolated = True
+
     def setUp(self):
-        self.broker = scripted_broker()
+        self.broker = scripted_broker(self.isolated)
         self.events = Events()
         self.addCleanup(self.events.close)
 
@@ -141,7 +143,11 @@ class Decisions(ScriptCase):
         self.assertIn(f"policy.lua:3: {self.queue} __QUEUE_MODE__ 36 4 0 true, for the key a", self.why())
 
 
-class Mistakes(ScriptCase):
+class Overruns(ScriptCase):
+    """A pop stops waiting for a child that overruns, so the order is certain only inside the broker."""
+
+    isolated = False
+
     def test_an_error_in_rank_puts_the_key_last(self):
         instructions = "policy.lua:2: exceeded the budget of 10000 instructions"
         memory = "policy.lua:1: rank exceeded the budget of 32 MiB"
@@ -186,17 +192,6 @@ class Mistakes(ScriptCase):
         self.queue = overrun
         self.assertIn("for the key secret-", self.why())
 
-    def test_an_error_elsewhere_gives_the_default(self):
-        for name, result, error in (
-                ("share", "{}", "a string or nil, not table"), ("share", "'a', 0.5", "an integer from 1"),
-                ("share", "('x'):rep(1000)", "at most 255 bytes"), ("not_before", "0/0", "a number, not NaN"),
-                ("not_before", "10", "seconds of Unix time"), ("not_before", "key.oldest * 1000", "seconds of Unix"),
-                ("not_before", "true", "a number, not boolean"), ("worker", "'region', 'eu'", "one label")):
-            with self.subTest(name=name, result=result):
-                self.serve(f"function {name}(key) return {result} end", {"a": 1})
-                self.assertEqual(self.pop_keys(1), ["a"])
-                self.assertIn(f"policy.lua:1: {name} must return {error}", self.why())
-
     def test_a_script_that_fills_its_memory_stops_no_queue(self):
         self.serve("local kept = {} function rank(key) kept[#kept + 1] = ('x'):rep(1e3):rep(4e3) return 0 end",
                    dict.fromkeys("abcdefghijkl", 1))
@@ -212,6 +207,26 @@ class Mistakes(ScriptCase):
                    {"good": 1, "slow": 1})
         self.assertEqual(self.pop_keys(2), ["good", "slow"])
         self.assertIn("policy.lua:2: exceeded the budget of 50 ms", self.why())
+
+
+class Mistakes(ScriptCase):
+    def test_an_overrun_in_the_child_is_reported_and_stops_no_key(self):
+        self.serve("local text = ('a'):rep(4000)\n"
+                   "function rank(key) while key.name == 'slow' do text:find('a*b') end return 0 end",
+                   {"good": 1, "slow": 1})
+        self.assertCountEqual(self.pop_keys(2), ["good", "slow"])
+        eventually(lambda: "policy.lua:2: exceeded the budget of 50 ms" in self.why())
+
+    def test_an_error_elsewhere_gives_the_default(self):
+        for name, result, error in (
+                ("share", "{}", "a string or nil, not table"), ("share", "'a', 0.5", "an integer from 1"),
+                ("share", "('x'):rep(1000)", "at most 255 bytes"), ("not_before", "0/0", "a number, not NaN"),
+                ("not_before", "10", "seconds of Unix time"), ("not_before", "key.oldest * 1000", "seconds of Unix"),
+                ("not_before", "true", "a number, not boolean"), ("worker", "'region', 'eu'", "one label")):
+            with self.subTest(name=name, result=result):
+                self.serve(f"function {name}(key) return {result} end", {"a": 1})
+                self.assertEqual(self.pop_keys(1), ["a"])
+                self.assertIn(f"policy.lua:1: {name} must return {error}", self.why())
 
     def test_a_probable_mistake_works_as_written_and_gets_a_warning(self):
         warning = "policy.lua:1: share has returned a"
