@@ -5,15 +5,20 @@
 namespace queen {
 namespace {
 
-/// A coroutine that starts at once and frees itself.
+/// A coroutine that frees itself. It must not start inside the call that creates it: GCC changes a
+/// plain counter in the frame when that call returns, and again on the thread that ends the body.
 struct Detached {
     struct promise_type {
-        Detached get_return_object() noexcept { return {}; }
-        std::suspend_never initial_suspend() noexcept { return {}; }
+        Detached get_return_object() noexcept {
+            return {std::coroutine_handle<promise_type>::from_promise(*this)};
+        }
+        std::suspend_always initial_suspend() noexcept { return {}; }
         std::suspend_never final_suspend() noexcept { return {}; }
         void return_void() noexcept {}
         void unhandled_exception() noexcept { std::terminate(); }
     };
+
+    std::coroutine_handle<> handle;
 };
 
 Detached run_detached(Task<> task) {
@@ -50,7 +55,7 @@ void Thrown::rethrow() const {
 } // namespace detail
 
 void spawn(Task<> task) {
-    run_detached(std::move(task));
+    run_detached(std::move(task)).handle.resume();
 }
 
 } // namespace queen

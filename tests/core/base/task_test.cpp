@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include <stdexcept>
+#include <thread>
 
 namespace queen {
 namespace {
@@ -87,6 +88,16 @@ TEST_F(Tasks, ADroppedResumeFreesTheTaskWithoutContinuingIt) {
     }
     EXPECT_EQ(value.use_count(), 1);
     EXPECT_EQ(*value, 0);
+}
+
+TEST_F(Tasks, ATaskThatEndsOnAnotherThreadIsFreedOnce) {
+    const auto value = std::make_shared<int>(0);
+    for (int i = 0; i < 1000; ++i) {
+        std::jthread other;
+        spawn(hold(value, suspend([&](Resume<void> resume) { other = std::jthread(resume); })));
+    }
+    EXPECT_EQ(value.use_count(), 1);
+    EXPECT_EQ(*value, 1000);
 }
 
 TEST_F(Tasks, WhenAllKeepsTheOrderAndWaitsForEveryTask) {
