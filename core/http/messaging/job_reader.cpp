@@ -85,7 +85,7 @@ JobQueues::JobQueues(std::span<const broker::PushItem> items,
     }
 }
 
-void JobQueues::add(std::string_view queue, const JobFields& job, bool relies_on_id) {
+void JobQueues::add(const std::string& queue, const JobFields& job, bool relies_on_id) {
     if (!job.id.empty() || job.priority > 0) {
         Used& used = queues_[queue];
         used.priority = used.priority || job.priority > 0;
@@ -108,7 +108,7 @@ Task<Result<void>> JobQueues::require_tracking(Call& call) const {
         }
         if (used.relies_on_id) {
             co_return fail(Errc::invalid_argument,
-                           "queue " + std::string(queue) +
+                           "queue " + queue +
                                " has cumulative acks, so it cannot track a job; give it ackMode "
                                "individual or ordering none, or omit jobId and track");
         }

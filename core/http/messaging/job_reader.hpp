@@ -51,9 +51,10 @@ private:
     struct Used {
         bool priority = false, id = false, relies_on_id = false;
     };
-    void add(std::string_view queue, const JobFields& job, bool relies_on_id);
+    void add(const std::string& queue, const JobFields& job, bool relies_on_id);
 
-    std::map<std::string_view, Used> queues_;
+    /// Owns the names, because storing a request may replace its items.
+    std::map<std::string, Used> queues_;
 };
 
 } // namespace queen::http

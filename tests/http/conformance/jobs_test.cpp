@@ -265,6 +265,15 @@ TEST_F(JobsContract, UnusableFieldsAreWarningsUnlessAJobCouldRunTwice) {
     EXPECT_EQ(post("/api/v1/push", push_body({R"("jobId":7)"})).status(), 400);
 }
 
+TEST_F(JobsContract, ATransactionWithADelayWarnsOfAnIgnoredPriority) {
+    push(queue(), "p", {"1"});
+    const auto response =
+        post("/api/v1/transaction", R"({"operations":[{"type":"push","items":[)" +
+                                        item(R"("priority":1,"delayMs":3600000)") + "]}]}");
+    EXPECT_EQ(response.at("success"), "true");
+    EXPECT_THAT(warnings(response), HasSubstr("does not have ordering none"));
+}
+
 TEST_F(JobsContract, MaxInFlightHoldsAcrossBrokersAndLeavesOtherPartitionsAlone) {
     configure(R"(,"maxInFlight":2)");
     push(queue(), "busy", {"1", "2", "3", "4", "5"});
