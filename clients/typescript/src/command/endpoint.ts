@@ -1,12 +1,13 @@
 // Calls an endpoint of the application for each job.
 import { once } from 'node:events';
-import http, { type ClientRequest, type IncomingMessage } from 'node:http';
+import type { ClientRequest, IncomingMessage } from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
 import { parseRetryAfter } from '../base/durations.js';
 import { describe } from '../base/errors.js';
 import { defaultLogger } from '../base/logger.js';
+import { http } from '../base/node-http.js';
 import { pause, within } from '../base/time.js';
 import { PermanentError, Postpone, Throttled, type RunningJob } from '../index.js';
 import { DelayingError } from '../jobs/outcome.js';

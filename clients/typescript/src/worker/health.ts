@@ -4,9 +4,9 @@
 // application's event loop.
 import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { describe } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
+import { http } from '../base/node-http.js';
 import type { HealthOptions } from './common/options.js';
 
 /** How often the health file is touched. */
@@ -21,7 +21,7 @@ export async function reportHealth(
 ): Promise<() => void> {
   const { healthFile, healthPort, healthHost, readyPath } = options;
   if (healthFile === undefined && healthPort === undefined) return () => undefined;
-  const server = createServer((request, response) => {
+  const server = http.createServer((request, response) => {
     const isUnready = request.url?.split('?')[0] === readyPath && !isReady();
     const text = !isHealthy() ? 'unhealthy' : isUnready ? 'not ready' : 'ok';
     response.writeHead(text === 'ok' ? 200 : 503, { 'content-type': 'text/plain', connection: 'close' });

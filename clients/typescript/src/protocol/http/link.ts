@@ -1,10 +1,11 @@
 // The connections to one broker. Node's own HTTP client also works in bundles and on Bun.
-import http from 'node:http';
+import type { Agent, IncomingHttpHeaders, RequestOptions } from 'node:http';
 import https from 'node:https';
 import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
 import { urlToHttpOptions } from 'node:url';
+import { http } from '../../base/node-http.js';
 import { rememberingLookup } from './lookup.js';
 import { type Address, type Broker, type TransportSettings, USER_AGENT } from './settings.js';
 
@@ -29,7 +30,7 @@ export interface Request {
 
 export interface Response {
   readonly status: number;
-  readonly headers: http.IncomingHttpHeaders;
+  readonly headers: IncomingHttpHeaders;
   /** `headers` joins them with commas. */
   readonly warnings: readonly string[];
   readonly text: string;
@@ -39,9 +40,9 @@ export class Link {
   readonly url: string;
   readonly #broker: Broker;
   readonly #headers: Readonly<Record<string, string>>;
-  readonly #target: http.RequestOptions;
+  readonly #target: RequestOptions;
   readonly #prefix: string;
-  readonly #agents: readonly [http.Agent, http.Agent];
+  readonly #agents: readonly [Agent, Agent];
 
   constructor(broker: Broker, settings: TransportSettings, maxSockets: number) {
     const { proxy, basic } = broker;
@@ -116,12 +117,12 @@ export class Link {
   }
 }
 
-function targetOf({ url }: Address): http.RequestOptions {
+function targetOf({ url }: Address): RequestOptions {
   const { protocol, hostname, port } = urlToHttpOptions(new URL(url));
   return { protocol, hostname, port };
 }
 
-function clientFor({ protocol }: http.RequestOptions): Pick<typeof http, 'request'> {
+function clientFor({ protocol }: RequestOptions): Pick<typeof http, 'request'> {
   return protocol === 'https:' ? https : http;
 }
 

@@ -1,6 +1,6 @@
 // Checks the options of a connection, and completes them from the environment.
-import { validateHeaderName, validateHeaderValue } from 'node:http';
 import type { ConnectionOptions } from 'node:tls';
+import { http } from '../../base/node-http.js';
 import { readTextFile } from '../../base/text-file.js';
 import { VERSION } from '../../version.js';
 
@@ -51,8 +51,8 @@ export function toSettings(urls: string | readonly string[] | undefined, options
   const headers: Record<string, string> = { 'content-type': 'application/json', 'user-agent': USER_AGENT };
   const extra = { ...options.headers, ...(options.tenant && { 'x-queen-tenant': options.tenant }) };
   for (const [name, value] of Object.entries(extra)) {
-    validateHeaderName(name);
-    validateHeaderValue(name, value);
+    http.validateHeaderName(name);
+    http.validateHeaderValue(name, value);
     headers[name.toLowerCase()] = value;
   }
   const ca = options.tls?.ca ?? (QUEEN_CA_FILE ? readTextFile(QUEEN_CA_FILE) : undefined);
