@@ -123,8 +123,8 @@ class EntityScenario(ModuleScenario):
         file.write_text(self.header() + sources[self.language])
         program = self.spawn([sys.executable if is_python else "node", file], via,
                              stdout=subprocess.PIPE)
-        output = program.communicate()[0].decode()
-        self.assertEqual(program.returncode, 0, self.log())
+        output = program.stdout.read()
+        self.assertEqual(program.wait(), 0, self.log())
         return output.splitlines()
 
     def with_tasks(self, via=None, **sources):

@@ -1,6 +1,6 @@
 """fork_server.py SOCKET: forks Python programs for forking.py, until that descriptor is closed.
 
-It loads only what the library depends on, so each program still imports the library itself.
+It has imported the library, as a web server has when it forks its workers.
 """
 import gc
 import importlib
@@ -11,8 +11,8 @@ import socket
 import sys
 from typing import Any
 
-PRELOADED = ("aiohttp", "argparse", "concurrent.futures.thread", "dataclasses", "decimal",
-             "difflib", "encodings.idna", "pickle", "pkgutil", "urllib.request", "uuid")
+PRELOADED = ("concurrent.futures.thread", "encodings.idna", "pkgutil", "queen_broker.command",
+             "urllib.request")
 MAX_REQUEST = 2**20
 
 
@@ -28,13 +28,18 @@ def serve(channel: socket.socket) -> tuple[dict[str, Any], list[int]]:
             reply = os.waitstatus_to_exitcode(status) if pid else None
         elif (reply := os.fork()) == 0:
             return request, streams
+        elif request["own_group"]:
+            os.setpgid(reply, reply)
         for stream in streams:
             os.close(stream)
         channel.send(json.dumps(reply).encode())
 
 
-def run(streams: list[int], arguments: list[str], cwd: str, env: dict[str, str]) -> None:
+def run(streams: list[int], arguments: list[str], cwd: str, env: dict[str, str],
+        own_group: bool) -> None:
     """Does what `python ARGUMENT...` does. The interpreter then exits in the usual way."""
+    if own_group:  # the server does it too, because either of the two may run first
+        os.setpgid(0, 0)
     for number, stream in enumerate(streams):
         os.dup2(stream, number)
         os.close(stream)

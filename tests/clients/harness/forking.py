@@ -11,7 +11,7 @@ import threading
 from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, Literal
 
 from support.waiting import TIMEOUT, eventually
 
@@ -57,7 +57,8 @@ class ForkedPython:
     """
 
     def __init__(self, arguments: Sequence[object], *, env: dict[str, str], cwd: Path | None = None,
-                 stdin: Stream = None, stdout: Stream = None, stderr: Stream = None) -> None:
+                 stdin: Stream = None, stdout: Stream = None, stderr: Stream = None,
+                 process_group: Literal[0] | None = None) -> None:
         self.returncode: int | None = None
         self._server = next(_servers)
         with ExitStack() as opened:
@@ -65,7 +66,16 @@ class ForkedPython:
                                  for number, stream in enumerate([stdin, stdout, stderr])))
             self.stdin, self.stdout, self.stderr = ours
             self.pid: int = self._server.call(
-                theirs, arguments=list(map(str, arguments)), cwd=cwd or Path.cwd(), env=env)
+                theirs, arguments=list(map(str, arguments)), cwd=cwd or Path.cwd(), env=env,
+                own_group=process_group == 0)
+
+    def __enter__(self) -> "ForkedPython":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for pipe in filter(None, [self.stdin, self.stdout, self.stderr]):
+            pipe.close()
+        self.wait()
 
     def poll(self) -> int | None:
         if self.returncode is None:
@@ -85,6 +95,16 @@ class ForkedPython:
 
     def kill(self) -> None:
         self.send_signal(signal.SIGKILL)
+
+
+def start(command: Sequence[Any], *, env: dict[str, str],
+          **options: Any) -> "ForkedPython | subprocess.Popen[str]":
+    """Like `subprocess.Popen` with `text=True`, but forks if that runs the same program."""
+    program, first, *_ = *command, ""
+    has_same_modules = env.get("PYTHONPATH") == os.environ.get("PYTHONPATH")
+    if program == sys.executable and has_same_modules and (first == "-m" or str(first)[0] != "-"):
+        return ForkedPython(command[1:], env=env, **options)
+    return subprocess.Popen(command, env=env, text=True, **options)
 
 
 def _connect(number: int, stream: Stream, opened: ExitStack) -> tuple[int, IO[str] | None]:

@@ -1,7 +1,6 @@
 """The base class of the scenarios that give a small module to the worker command."""
 import os
 import signal
-import subprocess
 import sys
 import tempfile
 from contextlib import suppress
@@ -11,6 +10,7 @@ from urllib.parse import quote
 
 from support.waiting import eventually
 
+from . import forking
 from .scenario import LANGUAGE, WORK, Scenario, released_libraries
 
 HEADERS = {"python": """
@@ -79,7 +79,7 @@ class ModuleScenario(Scenario):
     def spawn(self, command, via=None, stdout=None, stderr=None, cwd=None, **env):
         env = {**os.environ, "QUEEN_URL": (via or self.broker).url, "QUEUE": self.queue, **env}
         with (self.folder / "log").open("a") as log:
-            process = self.enterContext(subprocess.Popen(
+            process = self.enterContext(forking.start(
                 command, cwd=cwd or self.folder, env=env, stdout=stdout or self.events.writer,
                 stderr=stderr or log, process_group=0))
         self.addCleanup(_kill_group, process.pid)

@@ -14,8 +14,8 @@ from urllib.parse import quote
 
 from support.waiting import TIMEOUT, eventually
 
+from . import forking
 from .broker import Broker, shared_broker
-from .forking import ForkedPython
 from .proxy import Proxy
 
 RUN = Path(__file__).parent.parent / "run"
@@ -108,12 +108,11 @@ def _start_driver(language, released, env, **streams):
     if language == "typescript":
         package = released_libraries(released) / "typescript" if released else WORK / "bundled"
         command = ["node", package / "tests/driver.mjs"]
-    elif released:
-        env = {**env, "PYTHONPATH": str(released_libraries(released) / "python/src")}
-        command = [sys.executable, PYTHON_DRIVER]
     else:
-        return ForkedPython([PYTHON_DRIVER], env=env, **streams)
-    return subprocess.Popen(command, env=env, text=True, **streams)
+        command = [sys.executable, PYTHON_DRIVER]
+        if released:
+            env = {**env, "PYTHONPATH": str(released_libraries(released) / "python/src")}
+    return forking.start(command, env=env, **streams)
 
 
 class Driver:
