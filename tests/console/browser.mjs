@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { execSync } from 'node:child_process';
 import { chromium } from 'playwright-core';
+import { TIMEOUT_MS } from '../support/eventually.mjs';
 
 /** The headless shell has the same engine, and spends no CPU on the browser's own interface and services. */
 const FIND_CHROMIUM = 'command -v chromium-headless-shell || command -v chromium';
@@ -34,6 +35,7 @@ export class Tab {
 
   constructor(page, url) {
     Object.assign(this, { page, url });
+    page.setDefaultTimeout(TIMEOUT_MS);
     page.on('pageerror', (error) => this.problems.push(error.stack));
     page.on('console', (message) => {
       if (/Content.Security.Policy|Trusted/i.test(message.text())) this.problems.push(message.text());
