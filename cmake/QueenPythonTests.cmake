@@ -27,6 +27,14 @@ function(queen_python_test entry)
     WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
   set_tests_properties(${entry} PROPERTIES
     LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT} ENVIRONMENT "PYTHONPATH=${path};${ARG_ENVIRONMENT}")
+  queen_name_command(${entry})
+endfunction()
+
+# queen_name_command(<entry>): tells tests/support/runner.py the command that runs the entry again.
+function(queen_name_command entry)
+  get_test_property(${entry} LABELS labels)
+  list(GET labels 0 label)
+  set_property(TEST ${entry} APPEND PROPERTY ENVIRONMENT "QUEEN_TEST_COMMAND=./test ${label} -- -R '^${entry}$'")
 endfunction()
 
 # queen_share_mypy_cache(<entry>): the entry runs mypy on code that imports the Python library. Such

@@ -1,9 +1,8 @@
 """Whatever happens, each accepted message is received once and in order, or stays listed.
 
 A step writes each message to a ledger with its idempotency key. It may repeat after a kill, but
-only with the same key. QUEEN_ENTITY_SEED chooses other gaps and faults.
+only with the same key.
 """
-import os
 import random
 import signal
 import time
@@ -12,9 +11,9 @@ from string import Template
 
 from harness.modules import ModuleScenario
 from harness.scenario import PREVIOUS
+from support.seeds import SEED
 from support.waiting import eventually
 
-SEED = int(os.environ.get("QUEEN_ENTITY_SEED", 1))
 ENTITIES, MESSAGES, IDLE, LEASE = 50, 12, 0.4, 2
 # A message may kill its job once. A failure hook reports what a cancelled job has received.
 TASKS = {"python": f"""

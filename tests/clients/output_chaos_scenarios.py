@@ -1,14 +1,13 @@
 """Whatever happens to a job, a reader ends with the values of its last run.
 
-Each run writes a random mark, and returns what it has written. QUEEN_OUTPUT_SEED chooses others.
+Each run writes a random mark, and returns what it has written.
 """
-import os
 import random
 
 from harness.broker import KEY
 from harness.output import OutputScenario
+from support.seeds import SEED
 
-SEED = int(os.environ.get("QUEEN_OUTPUT_SEED", 1))
 # The size of a file counts the earlier runs.
 TASKS = {"python": """
     async def run(name, counts):

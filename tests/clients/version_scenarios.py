@@ -16,6 +16,7 @@ from harness.scenario import PREVIOUS, Driver, Scenario, calls, released_librari
 from queen_broker import __version__
 from support.runner import slow
 from support.tokens import SECRET, token
+from support.seeds import SEED
 from support.waiting import eventually
 
 MAJOR, MINOR, PATCH = map(int, __version__.split("."))
@@ -143,7 +144,7 @@ class Versions(Scenario):
 
     def deploy_at_random(self, rounds: int, operator: Broker,
                          disturb: Callable[[], object] = lambda: None) -> None:
-        choose = random.Random(int(os.environ.get("QUEEN_SEED", 1)))
+        choose = random.Random(SEED)
         running, lease = {}, None
         for version in [0, 1, 2, 2, *choose.choices(range(3), k=rounds)]:
             if version not in running:

@@ -2,13 +2,13 @@
 import json
 import uuid
 
-from harness import HOUR, Broker, Case, Queue, column, fence, unique
+from harness import HOUR, Case, Queue, column, fence, shared_broker, unique
 from support.waiting import eventually
 
 
 def setUpModule() -> None:
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def remove_waiting(queue: Queue) -> int:

@@ -2,7 +2,7 @@
 from concurrent.futures import ThreadPoolExecutor
 from uuid import uuid4
 
-from harness import Broker, Case, Queue, column, commit, fence, unique
+from harness import Case, Queue, column, commit, fence, shared_broker, unique
 from support.waiting import eventually
 
 START = {"timestamp": "2000-01-01T00:00:00Z"}
@@ -10,7 +10,7 @@ START = {"timestamp": "2000-01-01T00:00:00Z"}
 
 def setUpModule() -> None:
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def dead(**options: object) -> Queue:

@@ -1,16 +1,16 @@
 """Jobs that create children and wait for them."""
-import os
 import random
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import HOUR, Broker, Case, Queue, column, fence, unique
+from harness import HOUR, Case, Queue, column, fence, shared_broker, unique
+from support.seeds import SEED
 from support.waiting import eventually
 
 
 def setUpModule():
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def create(message, items, name="rows", first=0):
@@ -298,12 +298,11 @@ class RandomRun(Case):
         eventually(finished)
 
     def test_steps_stay_children_are_unique_and_parents_wake(self):
-        seed = int(os.environ.get("QUEEN_SEED", 1))
         self.queue, self.ids, self.values = Queue(broker, retryLimit=1000, leaseTime=HOUR // 1000), {}, {}
         for root in map(str, range(self.ROOTS)):
             self.queue.push(root, payload={"depth": 0, "path": root})
         with ThreadPoolExecutor(3) as workers, ThreadPoolExecutor(1) as self.signals:
-            list(workers.map(self.work, [f"{seed}.{n}" for n in range(3)]))
+            list(workers.map(self.work, [f"{SEED}.{n}" for n in range(3)]))
         jobs = broker.get(f"/jobs/{self.queue.name}", limit=1000)["jobs"]
         self.assertEqual(len(jobs), self.ROOTS * sum(self.WIDTH**depth for depth in range(self.DEPTH + 1)))
         self.assertLessEqual(set(column(jobs, "state")), {"completed", "cancelled"})

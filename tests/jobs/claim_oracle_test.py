@@ -1,5 +1,4 @@
 """The staged claim and completion against the functions of 0.2.0, call by call from the same state."""
-import os
 import re
 import tarfile
 from collections import Counter
@@ -7,6 +6,7 @@ from pathlib import Path
 
 from claim_history import History, Site
 from harness import Case
+from support.seeds import seeded
 
 RUN_COLUMNS = "offsets, state, lease, visible_at, first_at, attempts, failures, expiries, priority, error_type"
 # A shared cursor's deadline is any lower bound, which `assert_deadlines_hold` checks.
@@ -91,11 +91,12 @@ class Oracle(Case):
         if not history.options.keys() & {"maxDeliveries", "dedupWindowSeconds", "delayedProcessing"}:
             self.assertGreaterEqual(len(actual["deliveries"]), len(expected["deliveries"]), arguments)
 
-    def test_each_call_has_the_effects_that_it_had(self):
+    @seeded([*range(10, 24), 29], many=range(40))  # the few include each kind of claim
+    def test_each_call_has_the_effects_that_it_had(self, seeds):
         database.execute("create temporary table result (ack queen.ack_result, claim tests.claim_row, "
                          "segment queen.claimed_segment) on commit delete rows")
         seen = Counter()
-        for seed in range(int(os.environ.get("QUEEN_TEST_SEEDS", 40))):
+        for seed in seeds:
             history = History(site, seed)
             with self.subTest(seed=seed, options=history.options):
                 for _ in range(30):

@@ -7,7 +7,7 @@ import uuid
 from pathlib import Path
 from urllib.parse import quote
 
-from harness import HOUR, Broker, Case, Queue
+from harness import HOUR, Broker, Case, Queue, shared_broker
 
 RULES = Path(__file__).resolve().parents[2] / "packaging/monitoring/alerts.yaml"
 NAMES = ["docs$failures", "-bob's queue", 'a "b" <c> & $(d); *', "back\\slash/é"]
@@ -22,7 +22,7 @@ RAISED_BY = {
 
 def setUpModule() -> None:
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def paste(command: str, user: Broker) -> subprocess.CompletedProcess[str]:

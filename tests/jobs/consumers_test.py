@@ -2,14 +2,14 @@
 import uuid
 from itertools import product
 
-from harness import DAY, Broker, Case, Queue, column, unique
+from harness import DAY, Case, Queue, column, shared_broker, unique
 
 MODES = ({"ordering": "partition"}, {"ordering": "partition", "ackMode": "individual"}, {"ordering": "none"})
 
 
 def setUpModule():
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def stream(payloads, **options):

@@ -1,11 +1,11 @@
 """A delayed push that is sent again with its transaction id."""
-from harness import Broker, Case, Queue, column
+from harness import Case, Queue, column, shared_broker
 from support.waiting import eventually
 
 
 def setUpModule():
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def push(queue, *ids, **fields):

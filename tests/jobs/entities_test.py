@@ -2,7 +2,7 @@
 import itertools
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import HOUR, Broker, Case, Queue, column, fence, unique
+from harness import HOUR, Case, Queue, column, fence, shared_broker, unique
 from support.waiting import eventually
 
 numbers = itertools.count(1)
@@ -10,7 +10,7 @@ numbers = itertools.count(1)
 
 def setUpModule():
     global broker
-    broker = Broker(f"encryption: {{key: {'ab' * 32}}}")
+    broker = shared_broker(encrypts=True)
 
 
 class EntityCase(Case):

@@ -1,13 +1,13 @@
 """Commands on jobs whose partition has no cursor yet, beside the pop that creates it."""
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Broker, Case, Queue, column, commit
+from harness import Case, Queue, column, commit, shared_broker
 from support.waiting import eventually
 
 
 def setUpModule():
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def uncommitted_signal(queue):

@@ -1,5 +1,6 @@
 """A broker that checks tokens, and a queue with shortcuts for tracked jobs."""
 import copy
+import functools
 import re
 import subprocess
 import unittest
@@ -119,6 +120,12 @@ class Broker(CheckedBroker):
         self.sql("update queen.jobs set check_at = check_at - interval '2 days', "
                  f"finished_at = finished_at - interval '2 days' where queue_id = {queue.id}; "
                  "select queen.forget_step_v1()")
+
+
+@functools.cache
+def shared_broker(encrypts: bool = False) -> Broker:
+    """Serves every module of a ctest entry, because a new database session must plan each function again."""
+    return Broker(f"encryption: {{key: {'ab' * 32}}}" if encrypts else "")
 
 
 class Queue:

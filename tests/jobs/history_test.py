@@ -1,15 +1,14 @@
 """The history of a tracked job, and the arguments of a cancelled one."""
-import os
 import random
+from collections.abc import Sequence
 
-from harness import HOUR, Broker, Case, Queue, column, fence
-
-SEEDS = int(os.environ.get("QUEEN_TEST_SEEDS", "25"))
+from harness import HOUR, Case, Queue, column, fence, shared_broker
+from support.seeds import seeded
 
 
 def setUpModule() -> None:
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def rows(queue: Queue, job: str = "j") -> list[dict]:
@@ -116,8 +115,9 @@ class Life:
 
 
 class History(Case):
-    def test_it_shows_what_a_random_life_did(self) -> None:
-        for seed in range(SEEDS):
+    @seeded(range(6), many=range(25))
+    def test_it_shows_what_a_random_life_did(self, seeds: Sequence[int]) -> None:
+        for seed in seeds:
             life = Life(seed)
             for _ in range(10):
                 if not life.advance():

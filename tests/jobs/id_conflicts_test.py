@@ -2,7 +2,7 @@
 import json
 from itertools import product
 
-from harness import HOUR, Broker, Case, Queue, column, unique
+from harness import HOUR, Case, Queue, column, shared_broker, unique
 from support.waiting import eventually
 
 IDS = ({"jobId": "order-1"}, {"transactionId": "order-1"}, {"jobId": "order-1", "transactionId": "order-1"})
@@ -11,7 +11,7 @@ TIMES = ({}, {"delayMs": HOUR, "deduplicate": True})
 
 def setUpModule():
     global broker
-    broker = Broker(f"encryption: {{key: '{'ab' * 32}'}}")
+    broker = shared_broker(encrypts=True)
 
 
 def item(queue, task, **fields):

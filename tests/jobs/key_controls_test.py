@@ -2,7 +2,7 @@
 import json
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import HOUR, Broker, Case, Queue, column
+from harness import HOUR, Case, Queue, column, shared_broker
 from support.waiting import eventually
 
 SHARES = {"weights": {"gold-*": 4}, "rateWindow": "sliding", "partitionRateWindow": "sliding"}
@@ -11,7 +11,7 @@ DEFAULTS = {"weights": {}, "rateWindow": "bucket", "partitionRateWindow": "bucke
 
 def setUpModule() -> None:
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def limits(*arguments: str) -> str:

@@ -1,10 +1,10 @@
 """No ack of a cumulative queue loses a message, whatever its order and with or without a lease."""
-from harness import Broker, Case, Queue, column, fence
+from harness import Case, Queue, column, fence, shared_broker
 
 
 def setUpModule():
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def filled(count, **options):

@@ -77,11 +77,11 @@ class Levels(Case):
             self.doCleanups()
 
     def test_the_level_follows_what_happened_to_the_jobs(self) -> None:
-        self.simulate(SCENARIOS[::PARTS])
+        self.simulate(SCENARIOS[::3 * PARTS])
 
     @slow
-    def test_parts_1_and_2(self) -> None:
-        self.simulate_parts(1, 2)
+    def test_parts_0_to_2(self) -> None:
+        self.simulate_parts(0, 1, 2)
 
     @slow
     def test_parts_3_and_4(self) -> None:

@@ -1,11 +1,11 @@
 """Random workers on two brokers. A trigger sees every lease in the order of the commits, and checks both limits."""
-import os
 import random
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import Case, fence, unique
 from support.broker import MESH
 from support.checked_broker import CheckedBroker
+from support.seeds import SEED
 from support.waiting import eventually
 
 QUEUE_LIMIT, KEY_LIMIT, KEYS, JOBS = 5, 2, 6, 120
@@ -69,24 +69,23 @@ class TwoBrokers(Case):
                 for level in ("null", "not null")]
 
     def test_no_limit_is_exceeded_and_none_stays_taken(self):
-        seed = int(os.environ.get("QUEEN_SEED", "1"))
         for source in "hotlist", "sqlscan", "ranked":
             with self.subTest(source):
                 queue = f"{source}-{unique()}"
                 self.limit(queue)
-                self.run_jobs(queue, seed)
+                self.run_jobs(queue, SEED)
                 running, per_key = self.peaks(queue)
                 self.assertLessEqual(running, QUEUE_LIMIT)
                 self.assertLessEqual(per_key, KEY_LIMIT)
                 self.assertEqual(self.first.native("GET", f"/resources/queues/{queue}/limits")["running"], 0)
 
     def test_a_large_limit_is_not_exceeded_and_does_not_stay_taken(self):
-        seed, queue = int(os.environ.get("QUEEN_SEED", "1")), unique()
+        queue = unique()
         self.limit(queue, maxRunning=LONG_JOBS + QUEUE_LIMIT, maxInFlight=0, leaseTime=3600)
         self.first.push(queue, LONG_JOBS)
         for _ in range(LONG_JOBS):
             self.first.take(queue)
-        self.run_jobs(queue, seed)
+        self.run_jobs(queue, SEED)
         self.first.push(queue, 2 * QUEUE_LIMIT)
         for _ in range(QUEUE_LIMIT):
             self.first.take(queue)

@@ -1,13 +1,13 @@
 """How an operator mends a job that is not dead, and what the broker says if that is not possible."""
 from uuid import uuid4
 
-from harness import HOUR, Broker, Case, Queue, column, fence, unique
+from harness import HOUR, Case, Queue, column, fence, shared_broker, unique
 from support.waiting import eventually
 
 
 def setUpModule() -> None:
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def forget(queue: Queue, *names: str, **options: object) -> tuple[int, dict]:

@@ -1,13 +1,13 @@
 """Workers' reports, conditions, lag and schedules."""
 import uuid
 
-from harness import DAY, HOUR, Broker, Case, Queue, column, unique
+from harness import DAY, HOUR, Case, Queue, column, shared_broker, unique
 from support.waiting import eventually
 
 
 def setUpModule():
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def report(queue, caller=None, tasks=("t",), **fields):

@@ -5,7 +5,7 @@ import os
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import HOUR, Broker, Case, Queue, column, fence
+from harness import HOUR, Case, Queue, column, fence, shared_broker
 from support.waiting import eventually
 
 LARGEST = "x" * (2**16 - 2)
@@ -14,7 +14,7 @@ numbers = itertools.count(1)
 
 def setUpModule():
     global broker
-    broker = Broker(f"encryption: {{key: {'ab' * 32}}}")
+    broker = shared_broker(encrypts=True)
 
 
 def append(message, **fields):

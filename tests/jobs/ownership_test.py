@@ -3,7 +3,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 from uuid import uuid4
 
-from harness import Broker, Case, Queue, column, commit, fence, unique
+from harness import Case, Queue, column, commit, fence, shared_broker, unique
 from support.waiting import eventually
 
 JOIN = {"name": "card", "join": True}
@@ -12,7 +12,7 @@ START = {"timestamp": "2000-01-01T00:00:00Z"}
 
 def setUpModule() -> None:
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 class Family:

@@ -3,7 +3,7 @@ import json
 import shlex
 from http.client import HTTPConnection
 
-from harness import Broker, Case, Queue, column, fence
+from harness import Case, Queue, column, fence, shared_broker
 
 ORDERED = {"ordering": "partition", "ackMode": "cumulative"}
 MODES = (ORDERED, {**ORDERED, "ackMode": "individual"}, {})
@@ -11,7 +11,7 @@ MODES = (ORDERED, {**ORDERED, "ackMode": "individual"}, {})
 
 def setUpModule() -> None:
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def finish(queue: Queue, group: str, partition: str = "Default") -> list[int]:

@@ -2,7 +2,7 @@
 import json
 import uuid
 
-from harness import DAY, HOUR, Broker, Case, Queue, column, unique
+from harness import DAY, HOUR, Case, Queue, column, shared_broker, unique
 from support.waiting import eventually
 
 DEFAULTS = {"ordering": "none", "retryLimit": 9, "leaseTime": 30}
@@ -10,7 +10,7 @@ DEFAULTS = {"ordering": "none", "retryLimit": 9, "leaseTime": 30}
 
 def setUpModule():
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 class Retries(Case):

@@ -1,5 +1,4 @@
 """Refunds and sliding windows, for a queue's rate and for a key's. Only the tests move the database's clock."""
-import os
 import random
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -9,6 +8,7 @@ from clock import Clock, Session
 from harness import HOUR, Broker, Case, Queue, fence
 from support.checked_broker import CheckedBroker
 from support.runner import slow
+from support.seeds import SEED
 from support.waiting import eventually
 
 Message = dict[str, Any]
@@ -167,15 +167,14 @@ class QueueRate(Case):
 
     @slow
     def test_real_starts_stay_within_the_rate_in_every_window(self) -> None:
-        seed = int(os.environ.get("QUEEN_SEED", "1"))
-        choose = random.Random(seed)
+        choose = random.Random(SEED)
         clock.advance(-clock.now % HOUR)  # the time decides which charges merge, so a seed needs the same one
         queue = self.queue(Rate(1, 1), jobs=3000)
         held: list[tuple[int, Message]] = []
         started = 0
         for count, burst in (40, 0), (5, 1), (20, 30), (4, 0), (10, 4), (60, 0):
             rate = Rate(count, choose.choice([10, 60]), burst)
-            with self.subTest(seed=seed, rate=rate):
+            with self.subTest(seed=SEED, rate=rate):
                 self.limit(queue, rate)
                 starts = self.work(queue, rate, held, choose)
                 started += len(starts)

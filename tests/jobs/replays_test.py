@@ -1,13 +1,13 @@
 """A dead letter leaves only when someone can receive it."""
 from typing import Any
 
-from harness import Broker, Case, Queue, column, fence, unique
+from harness import Case, Queue, column, fence, shared_broker, unique
 from support.waiting import eventually
 
 
 def setUpModule() -> None:
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def die(queue: Queue, **group: str) -> Any:

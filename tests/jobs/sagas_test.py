@@ -3,7 +3,7 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from harness import DAY, HOUR, Broker, Case, Queue, column, fence
+from harness import DAY, HOUR, Case, Queue, column, fence, shared_broker
 from support.waiting import eventually
 
 ORDERED = {"ordering": "partition", "ackMode": "individual"}
@@ -11,7 +11,7 @@ ORDERED = {"ordering": "partition", "ackMode": "individual"}
 
 def setUpModule() -> None:
     global broker
-    broker = Broker(f"encryption: {{key: {'a' * 64}}}")
+    broker = shared_broker(encrypts=True)
 
 
 def subscribed(**options: object) -> tuple[Queue, Queue]:

@@ -1,14 +1,14 @@
 """The preview of a seek counts what the seek then does."""
 import random
 
-from harness import Broker, Case, Queue, column
+from harness import Case, Queue, column, shared_broker
 
 START = {"timestamp": "2000-01-01T00:00:00Z"}
 
 
 def setUpModule() -> None:
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def preview(queue: Queue, group: str = "__QUEUE_MODE__", **target: object) -> tuple[int, dict]:

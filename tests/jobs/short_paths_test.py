@@ -1,13 +1,13 @@
 """Each short path against the general one, call by call from the same state."""
-import os
 import random
 import uuid
 from collections import Counter
 
 from claim_history import KEYS, TENANT, History, Site
 from harness import Case, Queue, unique
+from support.seeds import seeded
 
-SEEDS = range(int(os.environ.get("QUEEN_TEST_SEEDS", 12)))
+with_seeds = seeded(range(6), many=range(40))
 # For each short function: what it returns when it is switched off, and whether its result `r` shows that it applied.
 SHORT = {
     "_claim_new_messages": ("null", "r.claims is not null"),
@@ -124,8 +124,9 @@ class ShortPaths(Case):
         return self.compare(f"select r::text from queen.log_ack_v3({site.array('ack_v2', [ack])}, false, '{{}}', "
                             "false) r", delivery_state(queue, ignored="lease_expires_at"))
 
-    def test_claims_and_completions(self):
-        for seed in SEEDS:
+    @with_seeds
+    def test_claims_and_completions(self, seeds):
+        for seed in seeds:
             # Most options, and any priority, rule out the short claim, so only some queues have them.
             history = History(site, seed, keys="ab", option_chance=0.15 if seed % 3 == 0 else 0,
                               priority_chance=0.1 if seed % 5 == 0 else 0)
@@ -142,8 +143,8 @@ class ShortPaths(Case):
                     if history.is_unordered and (runs := history.leased_runs()):
                         partition, lease, offsets = chance.choice(runs)
                         self.compare_result(history.queue, partition, lease, offsets[0] + chance.choice([0, 0, 1]))
-        self.assertGreater(self.applied["_claim_new_messages"], 4 * len(SEEDS), self.applied)
-        self.assertGreater(self.applied["_complete_run"], len(SEEDS), self.applied)
+        self.assertGreater(self.applied["_claim_new_messages"], 4 * len(seeds), self.applied)
+        self.assertGreater(self.applied["_complete_run"], len(seeds), self.applied)
 
     def test_plain_keyed_and_tracked_jobs_take_them_even_from_several_segments(self):
         for options, tracked in ({}, False), ({"keyed": True, "maxInFlight": 2}, False), ({}, True):
@@ -164,8 +165,9 @@ class ShortPaths(Case):
         mode = chance.choice([{}, {}, {"ordering": "partition"}, {"ordering": "partition", "ackMode": "individual"}])
         return Queue(site.broker, dedupWindowSeconds=chance.choice([0, 5, 3600]), **mode)
 
-    def test_appends(self):
-        for seed in SEEDS:
+    @with_seeds
+    def test_appends(self, seeds):
+        for seed in seeds:
             chance = random.Random(seed)
             queue = self.random_queue(chance)
             queue.push(None)
@@ -187,10 +189,11 @@ class ShortPaths(Case):
                 self.compare("select to_jsonb(r) || jsonb_build_object('frames', nullif(frames, '{}')) from unnest("
                              f"queen.log_append_v3({site.array('segment_v2', [segment])}, {chance.random() < 0.5}, "
                              "null)) r", state)
-        self.assertEqual(self.applied["_append_one"], 15 * len(SEEDS))
+        self.assertEqual(self.applied["_append_one"], 15 * len(seeds))
 
-    def test_batches_of_timers(self):
-        for seed in SEEDS:
+    @with_seeds
+    def test_batches_of_timers(self, seeds):
+        for seed in seeds:
             chance = random.Random(seed)
             names = (self.random_queue(chance).name, self.random_queue(chance).name, unique())
             state = {table: f"select * from queen.{table} where queue in {names}"
@@ -206,11 +209,12 @@ class ShortPaths(Case):
                     for key in chance.sample(range(40), 4)]
                 self.compare(f"select queen.log_timers_apply_v3('{TENANT}', "
                              f"{site.array('timer_operation_v2', operations)})::text", state)
-        self.assertTrue(len(SEEDS) < self.applied["_insert_timers"] < 7 * len(SEEDS), self.applied)
+        self.assertTrue(len(seeds) < self.applied["_insert_timers"] < 7 * len(seeds), self.applied)
 
-    def test_removing_the_backlogs_of_many_keys(self):
+    @with_seeds
+    def test_removing_the_backlogs_of_many_keys(self, seeds):
         removed = 0
-        for seed in SEEDS:
+        for seed in seeds:
             history = History(site, seed, option_chance=0.1)
             for _ in range(6):
                 history.advance()
@@ -228,4 +232,4 @@ class ShortPaths(Case):
                                   TENANT, queue.name)
                 self.assertEqual((count, site.texts(state)), expected, seed)
             removed += count[0][0]
-        self.assertGreater(removed, len(SEEDS))
+        self.assertGreater(removed, len(seeds))

@@ -1,14 +1,14 @@
 """The payload in a job's status, and the move of a job to another time."""
 from datetime import UTC, datetime, timedelta
 
-from harness import DAY, HOUR, Broker, Case, Queue, column
+from harness import DAY, HOUR, Case, Queue, column, shared_broker
 
 ORDERED = {"ordering": "partition", "ackMode": "individual"}
 
 
 def setUpModule():
     global broker
-    broker = Broker(f"encryption: {{key: {'ab' * 32}}}")
+    broker = shared_broker(encrypts=True)
 
 
 def reschedule(queue, job="j", **time):

@@ -4,7 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from pathlib import Path
 
-from harness import HOUR, Broker, Case, Queue, column, fence, unique
+from harness import HOUR, Case, Queue, column, fence, shared_broker, unique
 from support.waiting import eventually
 
 MANUAL = Path(__file__).parents[2] / "docs/api/job-states.md"
@@ -12,7 +12,7 @@ MANUAL = Path(__file__).parents[2] / "docs/api/job-states.md"
 
 def setUpModule():
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def prepare(queue, state):

@@ -1,14 +1,14 @@
 """Saved steps, signals and suspended jobs."""
 import uuid
 
-from harness import DAY, HOUR, Broker, Case, Queue, column, fence, suspension
+from harness import DAY, HOUR, Case, Queue, column, fence, shared_broker, suspension
 
 ORDERED = {"ordering": "partition", "ackMode": "individual"}
 
 
 def setUpModule():
     global broker
-    broker = Broker(f"encryption: {{key: {'a' * 64}}}")
+    broker = shared_broker(encrypts=True)
 
 
 def suspended(**options):

@@ -1,11 +1,12 @@
 """Seeded deploys, stops, kills and outages, compared with a model of the three rules for declarations."""
-import os
 import random
 import uuid
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from declared import DEFAULTS, MINUTE, RETENTION, Declared, Json
+from support.seeds import seeded
 
 ENCRYPTION = "encryptionEnabled"
 VALUES = {"maxRunning": [2, 20, 200], "retryLimit": [1, 2], "leaseTime": [9, 50], ENCRYPTION: [True, False]}
@@ -69,9 +70,10 @@ class Model:
 
 
 class RandomDeploys(Declared):
-    def test_the_three_rules(self) -> None:
-        first, events = int(os.environ.get("QUEEN_SEED", 1)), Counter()
-        for seed in range(first, first + 4):
+    @seeded(range(1, 3), many=range(1, 5))
+    def test_the_three_rules(self, seeds: Sequence[int]) -> None:
+        events = Counter()
+        for seed in seeds:
             with self.subTest(seed=seed):
                 self.setUp()
                 self.choose, self.model, self.running = random.Random(seed), Model(), []

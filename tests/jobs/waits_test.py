@@ -3,7 +3,7 @@ import itertools
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import DAY, HOUR, Broker, Case, Queue, column, fence
+from harness import DAY, HOUR, Case, Queue, column, fence, shared_broker
 from support.checked_broker import CheckedBroker
 from support.waiting import eventually
 
@@ -12,7 +12,7 @@ JOIN = {"name": "all", "join": True}
 
 def setUpModule():
     global broker
-    broker = Broker()
+    broker = shared_broker()
 
 
 def wait(message, *waits, suspend=True):

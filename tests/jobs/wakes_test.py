@@ -1,7 +1,7 @@
 """The statements that a workflow's wake takes, and what its shortcuts must not change."""
 import json
 
-from harness import HOUR, Broker, Case, Queue
+from harness import HOUR, Case, Queue, shared_broker
 from support.waiting import eventually
 
 RECEIVE = [{"name": "r", "topics": ["t"], "timeoutMs": HOUR}]
@@ -10,7 +10,7 @@ EXTRA_READS = ("job_staged", "queues_encrypted", "segment_at")
 
 def setUpModule():
     global broker
-    broker = Broker(f"encryption: {{key: {'ab' * 32}}}")
+    broker = shared_broker(encrypts=True)
 
 
 class WakeCase(Case):

@@ -2,6 +2,7 @@
 // delivered, what an ack moves and counts, and whose budget a failure spends (CF-2). The broken
 // procedures below have to be caught at every run.
 #include "sql/sql_fixture.hpp"
+#include "support/seeds.hpp"
 
 #include <optional>
 #include <random>
@@ -197,9 +198,7 @@ protected:
 };
 
 TEST_F(ConflationProperty, TheProceduresLiveAsTheModelDoes) {
-    for (unsigned seed = 1; seed <= kSeeds; ++seed) {
-        ASSERT_EQ(difference(seed), "");
-    }
+    for_each_seed(15, kSeeds, [&](unsigned seed) { EXPECT_EQ(difference(seed), ""); });
 }
 
 struct Broken {

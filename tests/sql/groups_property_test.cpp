@@ -1,6 +1,7 @@
 // Pops, acks, seeks, deletes and subscriptions in random order, against a model of what each cursor
 // is afterwards and of the figures that follow from it (GRP-1 to GRP-7, K48).
 #include "sql/groups_fixture.hpp"
+#include "support/seeds.hpp"
 
 #include <algorithm>
 #include <array>
@@ -370,7 +371,7 @@ protected:
 };
 
 TEST_F(GroupsProperty, CursorsAndFiguresAreThoseOfTheModel) {
-    EXPECT_EQ(broken(30), "");
+    for_each_seed(8, 30, [&](unsigned seed) { EXPECT_EQ(story(seed), ""); });
 }
 
 // Each rule broken once: the property must see it.

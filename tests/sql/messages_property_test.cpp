@@ -1,6 +1,7 @@
 // Random states against a list of single messages: what the browser shows by definition, in SQL
 // that expands every segment and sorts it all (ST-5, K40, K41).
 #include "sql/sql_fixture.hpp"
+#include "support/seeds.hpp"
 
 #include <algorithm>
 #include <random>
@@ -262,9 +263,7 @@ protected:
 };
 
 TEST_F(MessagesProperty, APageIsWhatSortingEverySingleMessageGives) {
-    for (unsigned seed = 1; seed <= kSeeds; ++seed) {
-        ASSERT_EQ(story(seed), "");
-    }
+    for_each_seed(3, kSeeds, [&](unsigned seed) { EXPECT_EQ(story(seed), ""); });
 }
 
 // Each rule of the list broken once: the property must see it.

@@ -3,6 +3,7 @@
 // made from the source by replacing text, and each has to be caught at every run.
 #include "sql/sql_fixture.hpp"
 #include "support/paths.hpp"
+#include "support/seeds.hpp"
 
 #include <algorithm>
 #include <fstream>
@@ -212,9 +213,7 @@ private:
 };
 
 TEST_F(PopProperty, TheSetClaimAnswersAndLeavesRowsAsTheLoopDid) {
-    for (unsigned seed = 1; seed <= kSeeds; ++seed) {
-        ASSERT_EQ(difference(seed), "");
-    }
+    for_each_seed(100, kSeeds, [&](unsigned seed) { EXPECT_EQ(difference(seed), ""); });
 }
 
 // The cases are worth something only if they reach what they are meant to reach.

@@ -1,6 +1,7 @@
 // Random states against a count of single messages: what the figures are by definition, in SQL that
 // expands every segment (ST-1, ST-2, K40).
 #include "sql/sql_fixture.hpp"
+#include "support/seeds.hpp"
 
 #include <random>
 
@@ -329,13 +330,13 @@ protected:
 
 TEST_F(ResourcesProperty, FiguresAreThoseOfSingleMessagesCounted) {
     // Somebody else's queues of the same names are never in them.
-    for (unsigned seed = 1; seed <= kSeeds; ++seed) {
+    for_each_seed(2, kSeeds, [&](unsigned seed) {
         ASSERT_EQ(story(seed), "");
         EXPECT_EQ(sql.one("select concat_ws(' ', queen.resources_overview_v1($1) -> 'queues', "
                           "queen.log_queue_depth_v1('b', 'g', $1) is null)",
                           {kOther}),
                   "0 t");
-    }
+    });
 }
 
 // Each rule of the figures broken once: the property must see it.

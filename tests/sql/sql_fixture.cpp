@@ -53,10 +53,17 @@ std::string own_database() {
     return name;
 }
 
-/// Emptied, with every statement of the test before it gone.
-std::string shared_database() {
+const std::string& shared_database() {
     static const std::string name = new_database();
-    SqlSession session(server().conninfo(name));
+    return name;
+}
+
+/// Empties the shared database, and ends every statement of the test before. The session stays,
+/// because a new one would compile each function again.
+SqlSession shared_session() {
+    static SqlSession session(server().conninfo(shared_database()));
+    session.script("rollback");
+    session.script("discard all");
     session.wait_for("count(pg_terminate_backend(pid)) = 0 from pg_stat_activity where datname = "
                      "current_database() and pid <> pg_backend_pid() and backend_type = "
                      "'client backend'");
@@ -64,7 +71,8 @@ std::string shared_database() {
         "truncate queen.queues, queen.log_segments, queen.log_txns, queen.log_leases, "
         "queen.log_runs, queen.jobs, "
         "queen.log_dropped, queen.log_dedup_runs, queen.log_dedup_index, queen.log_timers cascade");
-    return name;
+    session.take_notices();
+    return session;
 }
 
 // Each segment of a claimed batch as "base+start*take".
@@ -131,7 +139,7 @@ std::string pops_and_candidates(const std::vector<BatchedPop>& pops) {
 
 SqlTest::SqlTest(Database database)
     : database_name(database == Database::own ? own_database() : shared_database()),
-      sql(connect()) {
+      sql(database == Database::own ? connect() : shared_session()) {
     clock(0);
 }
 

@@ -1,12 +1,12 @@
 """A random program of waits ends in the same way if its worker stays away until all is stored."""
 import itertools
-import os
+from collections.abc import Sequence
 from random import Random
 
 from harness import programs as p
 from harness.absence import History, Operation, child, play
 from harness.flows import FlowScenario, also
-from support.runner import slow
+from support.seeds import seeded
 
 HOURS = 3
 TOPICS = ("x", "y")
@@ -57,9 +57,7 @@ class _Generator:
 
 @also(plain=True, captured=True)
 class Absence(FlowScenario):
-    def check(self, seeds: range) -> None:
-        if chosen := os.environ.get("QUEEN_WORKFLOW_SEEDS"):
-            seeds = range(*map(int, chosen.split(":")))
+    def check(self, seeds: Sequence[int]) -> None:
         self.own_app().start()
         histories = [_Generator(seed).history() for seed in seeds]
         present, away = (play(self.app, histories, is_away) for is_away in (False, True))
@@ -67,12 +65,9 @@ class Absence(FlowScenario):
             with self.subTest(seed=seed):
                 self.assertEqual(result, expected, history)
 
-    def test_the_outcome_does_not_depend_on_the_worker(self) -> None:
-        self.check(range(20))
+    @seeded(range(5), many=[*range(20), *range(100, 400)])
+    def test_the_outcome_does_not_depend_on_the_worker(self, seeds: Sequence[int]) -> None:
+        self.check(seeds)
 
     def test_nor_does_it_if_a_race_precedes_one_of_two_receives_for_a_topic(self) -> None:
         self.check(range(297, 298))
-
-    @slow
-    def test_many_more(self) -> None:
-        self.check(range(100, 400))

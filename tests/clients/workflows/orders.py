@@ -3,6 +3,7 @@
 An order has paid once if it has completed, and otherwise not at all, unless its hook is dead. That
 still holds after repairs, a seek and bulk retries. A loop of instalments ends at its stop signal.
 """
+from collections.abc import Sequence
 from random import Random
 from urllib.parse import quote
 
@@ -10,7 +11,7 @@ from harness.flows import FINISHED, Flow, FlowScenario
 from harness.programs import (
     DAY, attempt, bug, children, first, hold, invoke, nap, receive, sleep, step, together, wait,
 )
-from support.runner import slow
+from support.seeds import seeded
 
 FATES = ("completes", "cancelled", "dies", "falls back", "times out", "is declined", "loses a race",
          "is forgotten", "stops a loop", "is cancelled when dead")
@@ -106,7 +107,7 @@ class Order:
 
 
 class Orders(FlowScenario):
-    def check(self, seeds: range) -> None:
+    def check(self, seeds: Sequence[int]) -> None:
         app, orders = self.own_app(), list(map(Order, seeds))
         app.add_saga()
         app.work(concurrency=2 * len(orders))
@@ -204,9 +205,6 @@ class Orders(FlowScenario):
             self.assertNotEqual(status.get("compensation"), "compensated")
         self.assertEqual(order.flow.find("saw", name="vote", error="StepTimeoutError"), [])
 
-    def test_an_order_pays_once_or_is_refunded(self) -> None:
-        self.check(range(30))
-
-    @slow
-    def test_many_more(self) -> None:
-        self.check(range(100, 260))
+    @seeded(range(len(FATES)), many=[*range(30), *range(100, 260)])
+    def test_an_order_pays_once_or_is_refunded(self, seeds: Sequence[int]) -> None:
+        self.check(seeds)

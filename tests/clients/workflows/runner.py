@@ -3,7 +3,7 @@ workers, and retries them as an operator would."""
 import itertools
 import json
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from harness.flows import FINISHED, Application
 from harness.programs import HOUR, step
@@ -161,7 +161,7 @@ class Run:
                                 *events])
 
 
-def violations(app: Application, seeds: range, options: Options) -> list[str]:
+def violations(app: Application, seeds: Sequence[int], options: Options) -> list[str]:
     """Runs a workflow for each seed, and describes the first that have broken a rule."""
     app.tasks["workflow"]["retries"] = app.tasks["task"]["retries"] = RETRIES
     cases = [generate(seed, options) for seed in seeds]
