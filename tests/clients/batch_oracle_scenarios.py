@@ -1,12 +1,12 @@
 """A batch handler is never much worse than a handler for single jobs. README.md has the method."""
 import itertools
-import os
 import random
 from collections import Counter
 
 from harness.scenario import steps
 from harness.streams import AT_ONCE, MODES, StreamScenario
 from support.runner import slow
+from support.seeds import SEED
 from support.waiting import eventually
 
 RETRIES, LEASE_SECONDS, EARLY_JOBS = 2, 3, 6
@@ -48,7 +48,7 @@ class Side:
     def postponed_ticks(self, is_ordered):
         """The longest time for which the worker has postponed one job, or one ordered partition."""
         delays = Counter()
-        for body in filter(None, self.proxy.bodies("ack")):  # a crash cuts a request off
+        for body in self.proxy.bodies("ack"):
             for ack in body["acknowledgments"] if body.get("consumerGroup") == "g" else ():
                 if ack.get("status") == "postponed":
                     delays[ack["partitionId"], is_ordered or ack["offset"]] += ack.get("delayMs", 0)
@@ -59,7 +59,7 @@ class Side:
 
 
 class Oracle(StreamScenario):
-    seed, count, run_length = int(os.environ.get("QUEEN_BATCH_SEED", 1)), 60, 10
+    seed, count, run_length = SEED, 60, 10
 
     def draw(self, rng):
         jobs = [{"n": n, "key": rng.choice("abcd"), "gate": "go",

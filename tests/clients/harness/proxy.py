@@ -54,8 +54,9 @@ class _Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         self.path = re.sub("^http://[^/]*", "", self.path)  # as a forward proxy receives it
         route = self.path.partition("?")[0].removeprefix("/api/v1").split("/")[1]
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        if self.server.is_down:
+        body = self.rfile.read(length := int(self.headers.get("Content-Length", 0)))
+        # A worker may crash between the headers and the body. The broker would drop that request.
+        if self.server.is_down or len(body) < length:
             self.close_connection = True
             return
         fault = next(self.server.faults.get(route, iter(())), None)
