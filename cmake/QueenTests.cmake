@@ -81,37 +81,26 @@ function(queen_suite name)
   endforeach()
 endfunction()
 
-# queen_test(<name> LABELS ... SOURCES ... DEPENDS ... [WHOLE] [TIMEOUT s] [ENVIRONMENT ...] [SLOW <filter>])
-# A program with a ctest entry for each test or, with WHOLE, one suite. Under AddressSanitizer, a
-# program takes longer to start than most unit tests take to run, so those are always one suite.
-# SLOW is that of queen_suite, and applies only to a suite.
+# queen_test(<name> LABELS ... SOURCES ... DEPENDS ... [TIMEOUT s] [ENVIRONMENT ...] [SLOW_IF_SANITIZED <filter>])
+# A program that is one suite, because most tests take less time than the start of a process.
 function(queen_test name)
-  cmake_parse_arguments(ARG "WHOLE" "TIMEOUT;SLOW" "LABELS;SOURCES;DEPENDS;ENVIRONMENT" ${ARGN})
+  cmake_parse_arguments(ARG "" "TIMEOUT;SLOW_IF_SANITIZED" "LABELS;SOURCES;DEPENDS;ENVIRONMENT" ${ARGN})
+  if(NOT QUEEN_SANITIZE)
+    set(ARG_SLOW_IF_SANITIZED "")
+  endif()
   queen_test_program(${name} SOURCES ${ARG_SOURCES} DEPENDS ${ARG_DEPENDS})
-  if(NOT ARG_TIMEOUT)
-    set(ARG_TIMEOUT 300)
-  endif()
-  if(ARG_WHOLE OR (QUEEN_SANITIZE MATCHES "address" AND ARG_LABELS STREQUAL "unit"))
-    queen_suite(${name} PROGRAM ${name} LABELS ${ARG_LABELS} TIMEOUT ${ARG_TIMEOUT} SLOW "${ARG_SLOW}"
-      ENVIRONMENT ${ARG_ENVIRONMENT})
-    return()
-  endif()
-  if(ARG_LABELS MATCHES ";") # gtest_discover_tests would drop the other labels, and the timeout
-    message(FATAL_ERROR "queen_test: ${name} needs WHOLE to have several labels")
-  endif()
-  queen_label_program(${name} ${ARG_LABELS})
-  include(GoogleTest)
-  gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60
-    PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT} ENVIRONMENT "${ARG_ENVIRONMENT}")
+  queen_suite(${name} PROGRAM ${name} LABELS ${ARG_LABELS} TIMEOUT "${ARG_TIMEOUT}"
+    SLOW "${ARG_SLOW_IF_SANITIZED}" ENVIRONMENT ${ARG_ENVIRONMENT})
 endfunction()
 
-# queen_quick(<entry>...): adds entries of the current folder to `./test quick`.
-function(queen_quick)
-  set_property(TEST ${ARGN} APPEND PROPERTY LABELS quick)
+# queen_label(<label> <folder> <entry>...): gives another label to entries of a folder below tests/.
+function(queen_label label folder)
+  set(directory "${PROJECT_SOURCE_DIR}/tests/${folder}")
+  set_property(TEST ${ARGN} DIRECTORY "${directory}" APPEND PROPERTY LABELS ${label})
   foreach(entry IN LISTS ARGN)
-    get_test_property(${entry} QUEEN_PROGRAM program)
+    get_test_property(${entry} QUEEN_PROGRAM DIRECTORY "${directory}" program)
     if(program)
-      queen_label_program(${program} quick)
+      queen_label_program(${program} ${label})
     endif()
   endforeach()
 endfunction()

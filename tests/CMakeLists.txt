@@ -33,3 +33,9 @@ add_subdirectory(previous_programs)
 if(QUEEN_BUILD_CONSOLE)
   add_subdirectory(console)
 endif()
+
+include(basic.cmake)
+
+# CI also runs these against a broker under AddressSanitizer.
+queen_label(api http/conformance http_conformance_test.1.hotlist)
+queen_label(api http http_transaction_test.hotlist)

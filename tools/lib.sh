@@ -13,14 +13,14 @@ QUEEN_BUILD_PACKAGES=(
 )
 QUEEN_MANUAL_PACKAGES=(mkdocs mkdocs-material python3-markdown-it python3-mdit-py-plugins python3-pygments)
 QUEEN_CLANG_PACKAGES=(clang-22 libclang-rt-22-dev clang-tidy-22)
-QUEEN_TEST_PACKAGES=(
-    libgtest-dev libgmock-dev librapidcheck-dev "${QUEEN_CLANG_PACKAGES[@]}"
-    chromium chromium-headless-shell "${QUEEN_MANUAL_PACKAGES[@]}"
-    curl git jq libfaketime openssl pgbouncer procps time
-    flake8 mypy shellcheck python3-griffe
-    python3-psycopg python3-aiohttp python3-django python3-psycopg2 python3-pydantic gunicorn
-    python3-gevent python3-watchdog tini haproxy nginx libnss-wrapper
-    python3-boto3 python3-celery python3-pycurl python3-requests python3-jsonschema
+QUEEN_BASIC_TEST_PACKAGES=(
+    libgtest-dev libgmock-dev librapidcheck-dev chromium-headless-shell curl git jq openssl procps time
+    python3-aiohttp python3-django python3-jsonschema python3-psycopg python3-psycopg2 python3-requests
+)
+QUEEN_OTHER_TEST_PACKAGES=(
+    "${QUEEN_CLANG_PACKAGES[@]}" "${QUEEN_MANUAL_PACKAGES[@]}" flake8 mypy shellcheck python3-griffe
+    chromium libfaketime libnss-wrapper pgbouncer haproxy nginx tini gunicorn
+    python3-boto3 python3-celery python3-gevent python3-pycurl python3-pydantic python3-watchdog
 )
 QUEEN_SLOW_TEST_PACKAGES=(
     patroni etcd-server python3-etcd buildah mmdebstrap dpkg-dev file iproute2
@@ -253,12 +253,12 @@ run_cmake() {
 }
 
 # label_targets LABEL... : prints what the tests with these labels need built, one target on each line.
-# Unit, property and mutation tests need only their own programs. The others also run the broker.
+# The programs of four labels name all that they need. The other tests may run any part of the product.
 label_targets() {
     local label
     for label in "$@"; do
         echo "tests_$label"
-        [[ $label =~ ^(unit|property|mutation)$ ]] || printf '%s\n' "${QUEEN_PRODUCT_TARGETS[@]}"
+        [[ $label =~ ^(unit|property|mutation|api)$ ]] || printf '%s\n' "${QUEEN_PRODUCT_TARGETS[@]}"
     done
 }
 

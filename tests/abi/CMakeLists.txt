@@ -43,7 +43,7 @@ queen_test(plugin_abi_test
   DEPENDS queen::pluginhost)
 add_dependencies(plugin_abi_test ${QUEEN_FIXTURES} sqlscan)
 
-queen_test(plugin_isolation_test WHOLE LABELS plugin SOURCES isolation_test.cpp DEPENDS queen::pluginhost)
+queen_test(plugin_isolation_test LABELS plugin SOURCES isolation_test.cpp DEPENDS queen::pluginhost)
 # It has a main() of its own, which also serves as the child process.
 set_property(TARGET plugin_isolation_test PROPERTY LINK_LIBRARIES queen_warnings queen::pluginhost queen_test_paths GTest::gmock)
 add_dependencies(plugin_isolation_test ${QUEEN_FIXTURES} hotlist sqlscan ranked fairshare limits sticky timers mesh script)
@@ -100,6 +100,7 @@ add_fixture(vendor_beat "vendor/beat.cpp;vendor/beat_plugin.cpp")
 # A vendor's view: install the package into the build tree, build an outside project against it, run
 # its tests, load its plugin. With the tree's compiler, and with clang when the tree's is g++: nothing
 # of a compiler crosses the border. (Not under sanitizers: a plugin must have its host's.)
+# The first is a unity build, which takes half the time.
 add_executable(plugin_vendor_test vendor_test.cpp)
 target_link_libraries(plugin_vendor_test PRIVATE queen_warnings queen::pluginhost queen_test_main)
 target_include_directories(plugin_vendor_test PRIVATE "${PROJECT_SOURCE_DIR}/tests")
@@ -111,7 +112,7 @@ function(add_vendor_test name label compiler flags)
   add_test(NAME plugin_vendor_build_${name}
     COMMAND ${CMAKE_COMMAND} "-DBUILD=${CMAKE_BINARY_DIR}" "-DWORK=${work}"
       "-DVENDOR=${CMAKE_CURRENT_SOURCE_DIR}/vendor" "-DCXX=${compiler}" "-DFLAGS=${flags}"
-      "-DCCACHE=$<$<BOOL:${QUEEN_CCACHE}>:${QUEEN_CCACHE}>"
+      "-DCCACHE=$<$<BOOL:${QUEEN_CCACHE}>:${QUEEN_CCACHE}>" "-DUNITY=$<STREQUAL:${name},same_compiler>"
       -P "${CMAKE_CURRENT_SOURCE_DIR}/vendor/run.cmake")
   set_tests_properties(plugin_vendor_build_${name} PROPERTIES
     LABELS ${label} TIMEOUT 600 FIXTURES_SETUP vendor_${name})
@@ -124,8 +125,7 @@ if(QUEEN_SANITIZE)
   add_vendor_test(same_compiler plugin "${CMAKE_CXX_COMPILER}" "-fsanitize=${QUEEN_SANITIZE}")
 else()
   add_vendor_test(same_compiler plugin "${CMAKE_CXX_COMPILER}" "")
-  find_program(QUEEN_OTHER_COMPILER clang++-22)
-  if(QUEEN_OTHER_COMPILER AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    add_vendor_test(clang slow "${QUEEN_OTHER_COMPILER}" "")
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    add_vendor_test(clang slow clang++-22 "")
   endif()
 endif()

@@ -9,4 +9,3 @@ endforeach()
 
 # Two brokers on one database, either of which dies.
 queen_suite(timers_crash_test PROGRAM cluster_test LABELS crash SOURCES timers_test.cpp)
-queen_quick(restart_crash_test)

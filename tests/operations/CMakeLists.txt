@@ -3,7 +3,7 @@ queen_suite(operations_test PROGRAM crash_test LABELS cluster SOURCES backup_tes
 
 add_test(NAME operations.alerts COMMAND promtool test rules alerts_test.yaml broker_alerts_test.yaml
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}")
-set_tests_properties(operations.alerts PROPERTIES LABELS unit TIMEOUT 60)
+set_tests_properties(operations.alerts PROPERTIES LABELS project TIMEOUT 60)
 
 # jemalloc prints its options at exit. They are missing if the linker drops the library or hides
 # the broker's malloc_conf.

@@ -1,17 +1,15 @@
 queen_test_objects(queen_source_tree SOURCES pattern.cpp tree.cpp DEPENDS Poco::Foundation)
-if(QUEEN_SANITIZE STREQUAL "thread")
-  add_executable(data_race fixtures/data_race.cxx)
-  add_dependencies(tests_unit data_race)
-  add_test(NAME project.a_race_in_a_child_fails_the_run
-    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/report_races_test.sh" "${PROJECT_SOURCE_DIR}/tools/report-races"
-            $<TARGET_FILE:data_race>)
-  set_tests_properties(project.a_race_in_a_child_fails_the_run PROPERTIES LABELS unit)
-endif()
-if(QUEEN_SANITIZE) # the rest checks files and scripts, and does not run the product
-  return()
+if(QUEEN_SANITIZE)
+  add_executable(sanitizer_fault fixtures/sanitizer_fault.cxx)
+  queen_label_program(sanitizer_fault unit)
+  add_test(NAME project.a_report_of_a_child_fails_the_run
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/report_sanitizers_test.sh" "${PROJECT_SOURCE_DIR}/tools/report-sanitizers"
+            $<TARGET_FILE:sanitizer_fault>)
+  set_tests_properties(project.a_report_of_a_child_fails_the_run PROPERTIES LABELS unit)
+  return() # the rest checks files and scripts, and does not run the product
 endif()
 
-queen_test(project_test LABELS unit
+queen_test(project_test LABELS project
   SOURCES checks.cpp checks_test.cpp project_test.cpp
   DEPENDS queen_source_tree)
 
@@ -31,10 +29,10 @@ add_test(NAME project.scripts_install_what_is_missing
 add_test(NAME project.run_knows_its_targets
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_targets_test.sh" "${PROJECT_SOURCE_DIR}" "${CMAKE_CURRENT_BINARY_DIR}/without_tests")
 set_tests_properties(project.tree_is_formatted project.format_sees_a_fault project.tidy_sees_a_fault
-  project.scripts_install_what_is_missing project.run_knows_its_targets PROPERTIES LABELS unit)
+  project.scripts_install_what_is_missing project.run_knows_its_targets PROPERTIES LABELS project)
 
 add_test(NAME project.broken_copies_follow_the_code COMMAND "${CMAKE_COMMAND}" -P "${QUEEN_BROKEN_COPY_CHECKS}")
-set_tests_properties(project.broken_copies_follow_the_code PROPERTIES LABELS unit)
+set_tests_properties(project.broken_copies_follow_the_code PROPERTIES LABELS project)
 
 add_test(NAME project.python_types
   COMMAND /usr/bin/python3 -m mypy --config-file tests/project/mypy.ini --cache-dir "${CMAKE_CURRENT_BINARY_DIR}/mypy"
@@ -43,16 +41,16 @@ add_test(NAME project.python_types
           tests/project/stale_test.py tests/docs/site_test.py
           tests/clients/harness/forking.py tests/clients/harness/fork_server.py
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
-set_tests_properties(project.python_types PROPERTIES LABELS unit TIMEOUT 300)
+set_tests_properties(project.python_types PROPERTIES LABELS project TIMEOUT 300)
 foreach(name IN ITEMS check_release first_start library_layers lint skips sql_layers sql_locks stale version)
-  queen_python_test(project.${name} ${name}_test LABELS unit)
+  queen_python_test(project.${name} ${name}_test LABELS project)
 endforeach()
-queen_python_test(project.labels labels_test LABELS unit ENVIRONMENT "QUEEN_BUILD_DIR=${PROJECT_BINARY_DIR}")
+queen_python_test(project.labels labels_test LABELS project ENVIRONMENT "QUEEN_BUILD_DIR=${PROJECT_BINARY_DIR}")
 
 if(EXISTS "${PROJECT_SOURCE_DIR}/.git") # git lists the files
   add_test(NAME project.lint_finds_nothing COMMAND "${PROJECT_SOURCE_DIR}/tools/lint" --skip-typed
     WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
-  set_tests_properties(project.lint_finds_nothing PROPERTIES LABELS unit TIMEOUT 300)
+  set_tests_properties(project.lint_finds_nothing PROPERTIES LABELS project TIMEOUT 300)
 endif()
 
 # CI compiles and lints whole units, in which a file can rely on the #include of another.

@@ -1,4 +1,5 @@
-queen_test(routing_test WHOLE LABELS unit
+queen_test(routing_test LABELS unit
+  SLOW_IF_SANITIZED *.TheSameSourceInBothArms*:Guard.RarelyStops*:Guard.SoonStopsAnArmThatStarves*
   SOURCES canary_history_test.cpp experiment_test.cpp routing_test.cpp targets_test.cpp
   DEPENDS queen::broker queen::settings)
 queen_label_program(routing_test slow)

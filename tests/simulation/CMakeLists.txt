@@ -9,16 +9,16 @@ queen_test_program(simulation_test
 queen_include_tools(simulation_test PRIVATE)
 add_dependencies(simulation_test process_mesh shipped_plugins)
 
-# An ordinary run has the default sources, and one topology of each other source for the scripted
+# `./test all` has the default sources, and one topology of each other source for the scripted
 # cases. The label slow has every combination.
 queen_suite(wakeups.hotlist PROGRAM simulation_test LABELS cluster TIMEOUT 900
-  FILTER Wakeups.*/hotlist_one_broker:Wakeups.*/hotlist_two_with_mesh)
+  FILTER Wakeups.*/hotlist_one_broker:Wakeups.*/hotlist_two_with_mesh-*.AWaitingPop*/hotlist_one_broker)
 queen_suite(wakeups.fairshare PROGRAM simulation_test LABELS cluster TIMEOUT 900
   FILTER Wakeups.*/fairshare_two_brokers)
 queen_suite(wakeups.scripted PROGRAM simulation_test LABELS cluster TIMEOUT 900
   FILTER Wakeups.*_two_brokers-*.AWaitingPop*:*/fairshare_*)
 queen_suite(fairness.default PROGRAM simulation_test LABELS cluster TIMEOUT 900
-  FILTER */default_*-FairnessUnderLoads.*_two_brokers)
+  FILTER */default_two_brokers:FairnessUnderLoads.*/default_one_broker-FairnessUnderLoads.*_two_brokers)
 queen_suite(fairness.slots PROGRAM simulation_test LABELS cluster TIMEOUT 900 FILTER Quick/*Slots.*:Placement.*)
 queen_suite(fairness.slots.slow PROGRAM simulation_test LABELS slow TIMEOUT 1800 FILTER More/RandomSlots.*)
 
@@ -30,4 +30,3 @@ foreach(brokers IN ITEMS one_broker two_brokers)
   queen_suite(fairness.${brokers} PROGRAM simulation_test LABELS slow TIMEOUT 1800
     FILTER *_${brokers}-Wakeups.*)
 endforeach()
-queen_quick(wakeups.hotlist)

@@ -79,8 +79,17 @@ queen_unit(sql_test second ack_test.cpp conflation_property_test.cpp dlq_test.cp
 queen_unit(sql_test third groups_property_test.cpp resources_property_test.cpp)
 
 set(mutation_checks "*.EveryBrokenVariantIsFalsified:*/Broken*.IsCaught/*")
+set(further_seeds JobsModel.*/2 JobsModel.*/4 JobsModel.*/6 JobsModel.*/7
+  ConsumeHistory.*/2 ConsumeHistory.*/3 ConsumeHistory.*/4 ConsumeHistory.*/5
+  DeliveryModel.*/1 DeliveryModel.*/2 DeliveryModel.*/3 DeliveryModel.*/5
+  DeliveryProgress.*/1 DeliveryProgress.*/2 DeliveryProgress.*/3 DeliveryProgress.*/5 DeliveryProgress.*/6
+  DeliveryProgress.*/7)
+list(TRANSFORM further_seeds PREPEND Seeds/)
+list(JOIN further_seeds ":" further_seeds)
 queen_suite(sql_test PROGRAM sql_test LABELS sql TIMEOUT 1500 FILTER "-${mutation_checks}:*Plan.*"
-  SLOW Seeds/JobsModel.*/2:Seeds/JobsModel.*/4:Seeds/JobsModel.*/6:Seeds/JobsModel.*/7)
+  SLOW ${further_seeds})
+queen_suite(sql_test.many_seeds PROGRAM sql_test LABELS slow TIMEOUT 1500 FILTER "*Property.*-${mutation_checks}"
+  ENVIRONMENT QUEEN_MANY_SEEDS=1)
 queen_suite(sql_test.plans PROGRAM sql_test LABELS sql TIMEOUT 1500 FILTER *Plan.* SLOW ReseedPlan.F5*)
 queen_suite(sql_test.mutations_apply PROGRAM sql_test LABELS sql FILTER "${mutation_checks}"
   ENVIRONMENT QUEEN_ONLY_APPLY_MUTATIONS=1)
@@ -94,12 +103,20 @@ endif()
 queen_test_program(sql_schema_test SOURCES schema/schema_test.cpp DEPENDS queen_sql_test_support)
 queen_suite(sql_schema_test PROGRAM sql_schema_test LABELS sql FILTER -*.PlpgsqlCheck*)
 queen_suite(sql_plpgsql_check PROGRAM sql_schema_test LABELS sql FILTER *.PlpgsqlCheck*)
-queen_quick(sql_schema_test sql_plpgsql_check)
 
-queen_test(sql_scaling_test WHOLE LABELS slow TIMEOUT 300
+queen_test(sql_scaling_test LABELS slow TIMEOUT 300
   SOURCES scaling_test.cpp DEPENDS queen_sql_test_support)
 
 queen_test_program(sql_property_test DEPENDS queen_sql_test_support queen::broker rapidcheck)
+
+# sql_property(<what> <few> <many> <max_size>): the properties run `few` cases, and `many` as a slow test.
+function(sql_property what few many size)
+  set(suite PROGRAM sql_property_test SOURCES ${what}_property_test.cpp)
+  queen_suite(sql_${what}_property_test ${suite} LABELS sql
+    ENVIRONMENT "RC_PARAMS=seed=1 max_success=${few} max_size=${size}")
+  queen_suite(sql_${what}_property_test.slow ${suite} LABELS slow
+    ENVIRONMENT "RC_PARAMS=seed=1 max_success=${many} max_size=${size}")
+endfunction()
 
 # broken_sql(<what> RC_PARAMS <text> [FILTER <of the properties>] BREAKS <name>...)
 # sql_<what>_property_test over procedures with one of its breaks at a time: it has to be falsified.
@@ -122,13 +139,11 @@ function(broken_sql what)
 endfunction()
 
 # Two brokers' caches over the procedures, as they are and with each condition of a vouch left out.
-queen_suite(sql_dedup_property_test PROGRAM sql_property_test LABELS sql SOURCES dedup_property_test.cpp
-  ENVIRONMENT "RC_PARAMS=seed=1 max_success=200 max_size=150")
+sql_property(dedup 50 200 150)
 broken_sql(dedup RC_PARAMS "seed=1 max_success=4000 max_size=200" BREAKS from end stamp suspects index)
 
 # The ack procedures against a model, as they are and with something wrong.
-queen_suite(sql_ack_property_test PROGRAM sql_property_test LABELS sql SOURCES ack_property_test.cpp
-  ENVIRONMENT "RC_PARAMS=seed=1 max_success=100 max_size=40")
+sql_property(ack 25 100 40)
 broken_sql(ack RC_PARAMS "seed=1 max_success=2000 max_size=40" FILTER AckSql.AcksWhileARetryIsDelayed
   BREAKS delay undelayed)
 broken_sql(ack RC_PARAMS "seed=1 max_success=2000 max_size=40" FILTER -AckSql.AcksWhileARetryIsDelayed
@@ -138,27 +153,24 @@ broken_sql(ack RC_PARAMS "seed=1 max_success=2000 max_size=40" FILTER AckSql.ARu
   BREAKS run_begun run_expired run_implied)
 
 # What a step of retention may and must remove, and copies of the procedures without a condition.
-queen_suite(sql_retention_property_test PROGRAM sql_property_test LABELS sql SOURCES retention_property_test.cpp
-  ENVIRONMENT "RC_PARAMS=seed=1 max_success=150 max_size=120")
+sql_property(retention 37 150 120)
 broken_sql(retention RC_PARAMS "seed=1 max_success=2000 max_size=150"
   BREAKS registered slowest whole younger completed_younger bound more oldest hashes first_push first_short_push books
     shared_slowest shared_more)
 
 # Transactions against a model, as they are and with something wrong.
-queen_suite(sql_transaction_property_test PROGRAM sql_property_test LABELS sql SOURCES transaction_property_test.cpp
-  ENVIRONMENT "RC_PARAMS=seed=1 max_success=40 max_size=40")
+sql_property(transaction 10 40 40)
 broken_sql(transaction RC_PARAMS "seed=1 max_success=10000 max_size=40"
   BREAKS batch_acks batch_partly batch_segments duplicate grouped guard holder implied letters once own_leases refused undelivered)
 
 # Timers against a model, as they are and with something wrong.
-queen_suite(sql_timers_property_test PROGRAM sql_property_test LABELS sql SOURCES timers_property_test.cpp
-  ENVIRONMENT "RC_PARAMS=seed=1 max_success=60 max_size=80")
+sql_property(timers 15 60 80)
 broken_sql(timers RC_PARAMS "seed=1 max_success=2000 max_size=80"
   BREAKS guard guard_time guard_token reset token whole released deleted now lease counted handed
     in_hand budget)
 
 # The database of the first release under this version, and under several brokers of it at once.
-queen_test(upgrade_test WHOLE LABELS sql TIMEOUT 900
+queen_test(upgrade_test LABELS sql TIMEOUT 900
   SOURCES upgrade/schema_5_test.cpp upgrade/schema_6_test.cpp upgrade/schema_7_test.cpp
     upgrade/schema_8_test.cpp upgrade/schema_9_test.cpp upgrade/schema_10_test.cpp
     upgrade/schema_11_test.cpp upgrade/schema_12_test.cpp upgrade/schema_13_test.cpp upgrade/upgrade_test.cpp

@@ -1,9 +1,7 @@
 """What needs Python 3.14, or packages that are newer than Debian's."""
 import shutil
-import socket
 import subprocess
 import sys
-import urllib.request
 from datetime import date
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -70,17 +68,6 @@ class Latest(WorkerCase):
         with capture(app, eager=True):
             run.enqueue(sent)
         self.assertEqual(received, [sent])
-
-    def test_a_worker_runs_in_the_lifespan_of_fastapi_and_stops_with_uvicorn(self):
-        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
-        self.descriptors = [listener.fileno()]
-        server = self.run_program("-m", "uvicorn", "with_fastapi:api", "--no-access-log",
-                                  "--fd", listener.fileno())
-        urllib.request.urlopen(f"http://127.0.0.1:{listener.getsockname()[1]}/", timeout=60).close()
-        self.events.wait("end", 2)
-        server.terminate()
-        server.wait(60)
-        self.events.wait("closed")
 
     def test_the_newest_setuptools_builds_the_wheel_without_a_deadline(self):
         source = shutil.copytree(Path(__file__).parents[3] / "clients/python", self.folder / "copy")

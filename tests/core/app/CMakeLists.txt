@@ -16,7 +16,7 @@ queen_test(app_test LABELS unit
 queen_unit(app_test volume volume_test.cpp)
 
 # One entry: the tests are few and each starts servers, so side by side they only fight for cores.
-queen_test(embedded_postgres_test WHOLE LABELS crash TIMEOUT 600
+queen_test(embedded_postgres_test LABELS crash TIMEOUT 600
   SOURCES
     embedded/cluster_directory_test.cpp
     embedded/embedded_postgres_test.cpp

@@ -30,6 +30,6 @@ broken_auth(forgets_its_keys published_keys.cpp "    auto text = fetch_();
   PublishedKeysTest.AUTH4_LaterFailuresKeepTheKeysAndAreTriedAgainInAMinute)
 
 # Servers of its own, and an environment.
-queen_test(auth_fetch_test WHOLE LABELS unit TIMEOUT 60
+queen_test(auth_fetch_test LABELS unit TIMEOUT 60
   SOURCES fetch_test.cpp
   DEPENDS queen_temp_directory queen::auth queen::base Poco::NetSSL Poco::Net OpenSSL::SSL OpenSSL::Crypto)

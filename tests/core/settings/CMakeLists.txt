@@ -1,6 +1,6 @@
 queen_test(settings_test
   LABELS unit
-  SLOW Load.AnyText*:Load.EveryCut*
+  SLOW_IF_SANITIZED Load.AnyText*:Load.EveryCut*
   SOURCES
     address_test.cpp
     authentication_test.cpp

@@ -1,1 +1,1 @@
-queen_test(sqs_protocol_test WHOLE LABELS unit SOURCES protocol_test.cpp DEPENDS queen::sqs_protocol)
+queen_test(sqs_protocol_test LABELS unit SOURCES protocol_test.cpp DEPENDS queen::sqs_protocol)

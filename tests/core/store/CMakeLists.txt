@@ -12,7 +12,6 @@ queen_test(store_test
 queen_unit(store_test counters statement_counters_test.cpp)
 
 queen_test(store_sql_test
-  WHOLE
   LABELS sql
   SOURCES
     pool/pg_executor_test.cpp
@@ -23,6 +22,6 @@ queen_test(store_sql_test
 queen_unit(store_sql_test executor pg_executor_test.cpp)
 
 # It links all of the broker, because nothing else refers to the declarations that it checks.
-queen_test(query_test WHOLE LABELS unit
+queen_test(query_test LABELS unit
   SOURCES batcher_test.cpp query_test.cpp
   DEPENDS -Wl,--whole-archive queen::broker -Wl,--no-whole-archive queen_test_support)

@@ -11,4 +11,3 @@ foreach(source IN ITEMS hotlist sqlscan)
 endforeach()
 queen_suite(http_conformance_test.2 PROGRAM http_conformance_test EACH_SOURCE LABELS http TIMEOUT 600
   ENVIRONMENT QUEEN_TEST_BROKERS=2)
-queen_quick(http_conformance_test.1.hotlist)

@@ -1,4 +1,4 @@
-queen_test(http_routes_test WHOLE LABELS http
+queen_test(http_routes_test LABELS http
   SOURCES
     access_test.cpp
     ack_test.cpp

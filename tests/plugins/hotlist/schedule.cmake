@@ -12,7 +12,9 @@ queen_test(hotlist_schedule_test LABELS unit
   DEPENDS queen_schedule_world)
 
 queen_property(hotlist_schedule_property SOURCES schedule_property_test.cpp DEPENDS queen_schedule_world
-  RUNS "seed=1 max_success=5000 max_size=150 max_discard_ratio=100")
+  RUNS "seed=1 max_success=1000 max_size=150 max_discard_ratio=100")
+queen_suite(hotlist_schedule_property_test.slow PROGRAM hotlist_schedule_property_test LABELS slow TIMEOUT 7200
+  ENVIRONMENT "RC_PARAMS=seed=1 max_success=5000 max_size=150 max_discard_ratio=100")
 
 add_library(queen_schedule_stress OBJECT schedule_stress_test.cpp)
 target_link_libraries(queen_schedule_stress PRIVATE queen_warnings queen_schedule_world GTest::gtest)

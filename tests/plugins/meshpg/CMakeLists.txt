@@ -3,7 +3,7 @@ add_library(meshpg_tests OBJECT EXCLUDE_FROM_ALL channel_test.cpp outbox_test.cp
 queen_unit(meshpg_tests outbox outbox_test.cpp)
 target_link_libraries(meshpg_tests PRIVATE queen_warnings meshpg_class queen_test_support GTest::gtest)
 target_include_directories(meshpg_tests PRIVATE "${PROJECT_SOURCE_DIR}/tests")
-queen_test(meshpg_test WHOLE LABELS sql SOURCES $<TARGET_OBJECTS:meshpg_tests> DEPENDS meshpg_class queen_test_support)
+queen_test(meshpg_test LABELS sql SOURCES $<TARGET_OBJECTS:meshpg_tests> DEPENDS meshpg_class queen_test_support)
 
 # What must be noticed.
 function(meshpg_broken_copy name from to)

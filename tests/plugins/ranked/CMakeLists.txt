@@ -1,5 +1,4 @@
 queen_test(ranked_test
-  WHOLE
   LABELS plugin
   SOURCES parts_test.cpp ranked_test.cpp ranked_broker_test.cpp withholding_test.cpp
   DEPENDS queen::store queen_test_support)
@@ -11,7 +10,6 @@ target_include_directories(ranked_test PRIVATE "${PROJECT_SOURCE_DIR}/plugins")
 add_dependencies(ranked_test queend ranked limits sticky)
 
 queen_test(fairshare_test
-  WHOLE
   LABELS plugin
   SOURCES fairshare_test.cpp policies_test.cpp
   DEPENDS queen_conformance)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# report_races_test.sh TOOL PROGRAM: a race in PROGRAM fails the run, although its parent ignores it.
+# report_sanitizers_test.sh TOOL PROGRAM: a fault in PROGRAM fails the run, although its parent ignores it.
 set -euo pipefail
 tool=$1 program=$2
 
@@ -13,4 +13,4 @@ status=0
 # shellcheck disable=SC2016 # the child shell expands $0
 output=$("$tool" sh -c '"$0" 2>/dev/null || true' "$program" 2>&1) || status=$?
 echo "$output"
-[[ $status -eq 1 && $output == *"ThreadSanitizer: data race"* ]]
+[[ $status -eq 1 && $output == *Sanitizer:\ @("data race"|heap-use-after-free)* ]]
