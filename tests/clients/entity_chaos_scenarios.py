@@ -241,6 +241,10 @@ class ChangingCode(ModuleScenario):
             worker = self.work_with_release(release, **sources) if release else self.work(**sources)
             self.workers.append(worker)
             self.release_of[worker.pid] = release
+        # Otherwise the worker that starts faster could do all the work.
+        started = {each.pid for each in self.workers[-len(self.releases):]}
+        eventually(lambda: started <= {each["pid"] for each in self.broker.call(
+            f"workers?queue={self.escaped_queue}")["workers"]})
 
     def send_some(self, jobs=None):
         for job in jobs or self.sent:
