@@ -1,7 +1,7 @@
 """python3 -m support.runner [--slow | --all] ARGUMENT...
 
-Runs unittest with the arguments, by default without the tests marked `@slow`. QUEEN_TEST_NAME selects
-one test. After a failure, it prints a command that repeats that test, from QUEEN_TEST_COMMAND.
+Runs unittest with the arguments, by default without the tests marked `@slow`. QUEEN_TEST_NAME
+selects one test. After a failure, it prints the command that repeats it, from QUEEN_TEST_COMMAND.
 """
 import os
 import re
@@ -33,7 +33,7 @@ class _Loader(unittest.TestLoader):
 
 
 def _repetition(test: unittest.TestCase, command: str) -> str:
-    """The id of a subtest ends with its parameters, and that of a failed `setUpClass` is no name."""
+    """The id of a subtest ends with its parameters. That of `setUpClass` names no test."""
     name, _, parameters = test.id().partition(" ")
     seed = re.search(r"\bseed=(\d+)", parameters)
     seeds = seed[1] if seed else os.environ.get("QUEEN_SEEDS")

@@ -73,8 +73,9 @@ class ForkedPython:
         return self
 
     def __exit__(self, *_: object) -> None:
-        for pipe in filter(None, [self.stdin, self.stdout, self.stderr]):
-            pipe.close()
+        for pipe in (self.stdin, self.stdout, self.stderr):
+            if pipe:
+                pipe.close()
         self.wait()
 
     def poll(self) -> int | None:
