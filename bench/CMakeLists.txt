@@ -64,7 +64,6 @@ add_executable(queen-bench
   ab/replay_plan.cpp
   ab/runner.cpp
   ab/setup.cpp
-  mechanisms/acked.cpp
   chaos/background_traffic.cpp
   chaos/canceller.cpp
   chaos/chaos.cpp
@@ -74,7 +73,6 @@ add_executable(queen-bench
   chaos/replicated_postgres.cpp
   chaos/stepper.cpp
   chaos/testbed.cpp
-  mechanisms/churn.cpp
   mechanisms/cluster.cpp
   command_line.cpp
   commands.cpp
@@ -92,9 +90,7 @@ add_executable(queen-bench
   process_figures.cpp
   mechanisms/producers.cpp
   replay/record_command.cpp
-  scale.cpp
   scrape.cpp
-  mechanisms/sparse.cpp
   subject.cpp
   sweep/command.cpp
   sweep/runner.cpp
@@ -113,5 +109,5 @@ add_executable(queen-bench
 target_link_libraries(queen-bench PRIVATE queen_warnings queen_ab_report queen_load queen_sweep queen_harness queen::version yaml-cpp Poco::Net)
 add_dependencies(queen-bench queend hotlist sqlscan fairshare ranked limits sticky script mesh meshpg timers)
 queen_optimize_less(queen_ab_report queen_sweep queen-bench)
-queen_unit(queen-bench experiments ab chaos mechanisms/meshed.cpp mechanisms/parked.cpp mechanisms/acked.cpp)
+queen_unit(queen-bench experiments ab chaos mechanisms/meshed.cpp mechanisms/parked.cpp)
 queen_unit(queen-bench what_if what_if)

@@ -5,7 +5,6 @@
 #include "pluginhost/isolation/child.hpp"
 #include "queenctl/queenctl.hpp"
 #include "replay/record_command.hpp"
-#include "scale.hpp"
 #include "scenario.hpp"
 #include "settings/values.hpp"
 #include "sweep/command.hpp"
@@ -26,16 +25,10 @@ using queen::ctl::Flag;
 
 /// The scenarios in this file share one list of options.
 const std::vector<Flag> kScenarioFlags{
-    {"sources", "A,B",
-     "sparse, parked: sources to compare (hotlist,sqlscan); churn (hotlist,ranked)"},
-    {"partitions", "N,M", "sparse: partition counts to compare (1000,100000)"},
-    {"busy", "N", "sparse: partitions that receive messages (10)"},
-    {"messages", "N", "messages to deliver (sparse 20000, ack 60000, enqueue 300)"},
-    {"batch", "N", "ack: messages per batch (500)"},
-    {"consumers", "N", "sparse: long-polling consumers (4)"},
+    {"sources", "A,B", "parked: sources to compare (hotlist,sqlscan)"},
+    {"messages", "N", "enqueue: messages to deliver (300)"},
     {"pops", "N", "parked: number of parked pops (5000)"},
-    {"seconds", "N",
-     "length of each phase (parked 35, churn 360, mesh 1, timers 8, vacuum 90, enqueue 15)"},
+    {"seconds", "N", "length of each phase (parked 35, mesh 1, timers 8, vacuum 90, enqueue 15)"},
     {"rounds", "N", "mesh: rounds per transport (12)"},
     {"connections", "N", "mesh, timers: producer connections (2)"},
     {"spread", "N", "mesh: partitions that each connection pushes to (8)"},
@@ -62,33 +55,6 @@ int usage_error(const queen::Error& error) {
     return 2;
 }
 
-int sparse(const Arguments& arguments) {
-    queen::bench::Sparse sparse;
-    const auto busy = arguments.whole("busy", sparse.busy, 1, 100'000);
-    const auto messages = arguments.whole("messages", sparse.messages, 100, 10'000'000);
-    const auto consumers = arguments.whole("consumers", sparse.consumers, 1, 64);
-    if (const auto* error = queen::ctl::first_error(busy, messages, consumers)) {
-        return usage_error(*error);
-    }
-    sparse.busy = *busy;
-    sparse.messages = *messages;
-    sparse.consumers = *consumers;
-    sparse.sources = split(arguments.text("sources", "hotlist,sqlscan"));
-    sparse.partitions.clear();
-    for (const auto& size : split(arguments.text("partitions", "1000,100000"))) {
-        const auto partitions = queen::settings::parse_whole(size);
-        if (!partitions || *partitions < *busy || *partitions > 10'000'000) {
-            return usage_error(queen::Error{queen::Errc::invalid_argument,
-                                            "--partitions " + size + ": must be an integer from " +
-                                                std::to_string(*busy) + " (--busy) to 10000000",
-                                            {}});
-        }
-        sparse.partitions.push_back(*partitions);
-    }
-    run(sparse, std::cout);
-    return 0;
-}
-
 int parked(const Arguments& arguments) {
     queen::bench::Parked parked;
     const auto pops = arguments.whole("pops", parked.pops, 1, 100'000);
@@ -100,29 +66,6 @@ int parked(const Arguments& arguments) {
     parked.seconds = *seconds;
     parked.sources = split(arguments.text("sources", "hotlist,sqlscan"));
     run(parked, std::cout);
-    return 0;
-}
-
-int acked(const Arguments& arguments) {
-    queen::bench::Acked acked;
-    const auto messages = arguments.whole("messages", acked.messages, 1'000, 10'000'000);
-    const auto batch = arguments.whole("batch", acked.batch, 1, 1'000);
-    if (const auto* error = queen::ctl::first_error(messages, batch)) {
-        return usage_error(*error);
-    }
-    acked.messages = *messages;
-    acked.batch = *batch;
-    run(acked, std::cout);
-    return 0;
-}
-
-int churn(const Arguments& arguments) {
-    using queen::bench::Churn;
-    const auto seconds = arguments.whole("seconds", Churn{}.seconds, 1, 3'600);
-    if (!seconds) {
-        return usage_error(seconds.error());
-    }
-    run(Churn{split(arguments.text("sources", "hotlist,ranked")), *seconds}, std::cout);
     return 0;
 }
 
@@ -198,17 +141,13 @@ std::vector<Command> all_commands() {
     commands.insert(commands.begin(),
                     {queen::bench::ab::command(), queen::bench::replay::record_command(),
                      queen::bench::what_if::command()});
-    commands.push_back(queen::bench::scale_command());
     commands.push_back(queen::bench::sweep::command());
     const auto add = [&](std::string_view name, std::string_view summary, auto run) {
         commands.push_back({name, summary, kScenarioFlags, run});
     };
-    add("ack", "compare batch acks with and without the ack registry", acked);
     add("enqueue", "measure the cost and the latency of queen.enqueue", enqueued);
     add("mesh", "compare two brokers with no mesh, a TCP mesh and LISTEN/NOTIFY", meshed);
-    add("sparse", "measure delivery cost when few of many partitions are active", sparse);
     add("parked", "measure the memory, statements and wake-ups of parked pops", parked);
-    add("churn", "measure memory while queue and partition names keep changing", churn);
     add("timers", "measure timer lateness and a burst of due timers", timed);
     add("vacuum", "measure autovacuum on the timer table under a steady load", vacuumed);
     return commands;

@@ -99,12 +99,5 @@ TEST_F(RunningBroker, MessagesThatAGroupSkipsAreReportedAsLost) {
     EXPECT_EQ(verification.verified, 1 + 30 - 7);
 }
 
-TEST(Churn, ReportsTheMemoryOfEachPhase) {
-    const auto finished = run_bench({"churn", "--seconds", "1", "--sources", "ranked"});
-    EXPECT_TRUE(finished.succeeded()) << finished.output;
-    EXPECT_THAT(finished.output, testing::HasSubstr("60 new queues and 750 new partitions"));
-    EXPECT_THAT(finished.output, testing::ContainsRegex("ranked( +[1-9][0-9.]+){3} "));
-}
-
 } // namespace
 } // namespace queen::bench
