@@ -1,5 +1,3 @@
-add_subdirectory(harness)
-
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS workloads.yaml)
 file(READ workloads.yaml workloads)
 configure_file(load/built_in.cpp.in built_in.cpp @ONLY)
@@ -16,34 +14,10 @@ add_library(queen_load STATIC
   load/traffic.cpp
   load/verifier.cpp
   load/workload.cpp
+  pause.cpp
   "${CMAKE_CURRENT_BINARY_DIR}/built_in.cpp")
 target_include_directories(queen_load PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(queen_load PUBLIC queen::ctl queen::app PRIVATE queen_warnings Poco::Net)
-
-add_library(queen_replay STATIC
-  pause.cpp
-  replay/assumptions.cpp
-  replay/attempts.cpp
-  replay/fields.cpp
-  replay/hashed_names.cpp
-  replay/observations.cpp
-  replay/player.cpp
-  replay/queue_description.cpp
-  replay/recorder.cpp
-  replay/recorder_queue.cpp
-  replay/recording.cpp
-  replay/recording_file.cpp
-  replay/replay_queue.cpp)
-target_link_libraries(queen_replay PUBLIC queen_load PRIVATE queen_warnings Poco::Foundation)
-
-add_library(queen_ab_report STATIC
-  ab/analysis.cpp
-  ab/charts.cpp
-  ab/html_report.cpp
-  ab/prefixes.cpp
-  ab/report.cpp
-  reports/page.cpp)
-target_link_libraries(queen_ab_report PUBLIC queen_replay PRIVATE queen_warnings Poco::Foundation)
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS sweep/cases.yaml)
 file(READ sweep/cases.yaml sweep_cases)
@@ -58,12 +32,6 @@ target_include_directories(queen_sweep PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(queen_sweep PUBLIC queen_harness PRIVATE queen_warnings yaml-cpp)
 
 add_executable(queen-bench
-  ab/command.cpp
-  ab/fixtures.cpp
-  ab/load.cpp
-  ab/replay_plan.cpp
-  ab/runner.cpp
-  ab/setup.cpp
   chaos/background_traffic.cpp
   chaos/canceller.cpp
   chaos/chaos.cpp
@@ -89,25 +57,14 @@ add_executable(queen-bench
   mechanisms/parked.cpp
   process_figures.cpp
   mechanisms/producers.cpp
-  replay/record_command.cpp
   scrape.cpp
   subject.cpp
   sweep/command.cpp
   sweep/runner.cpp
   mechanisms/timed.cpp
   mechanisms/timer_client.cpp
-  mechanisms/vacuumed.cpp
-  what_if/charts.cpp
-  what_if/command.cpp
-  what_if/fewest_slots.cpp
-  what_if/prediction.cpp
-  what_if/report.cpp
-  what_if/self_check.cpp
-  what_if/setup.cpp
-  what_if/study.cpp
-  what_if/target.cpp)
-target_link_libraries(queen-bench PRIVATE queen_warnings queen_ab_report queen_load queen_sweep queen_harness queen::version yaml-cpp Poco::Net)
+  mechanisms/vacuumed.cpp)
+target_link_libraries(queen-bench PRIVATE queen_warnings queen_compare_commands queen_load queen_sweep queen_harness queen::version yaml-cpp Poco::Net)
 add_dependencies(queen-bench queend hotlist sqlscan fairshare ranked limits sticky script mesh meshpg timers)
-queen_optimize_less(queen_ab_report queen_sweep queen-bench)
-queen_unit(queen-bench experiments ab chaos mechanisms/meshed.cpp mechanisms/parked.cpp)
-queen_unit(queen-bench what_if what_if)
+queen_optimize_less(queen_sweep queen-bench)
+queen_unit(queen-bench experiments chaos mechanisms/meshed.cpp mechanisms/parked.cpp)

@@ -2,7 +2,7 @@
 
 #include "base/text/text_input.hpp"
 #include "commands.hpp"
-#include "queenctl/text_table.hpp"
+#include "cli/text_table.hpp"
 #include "settings/values.hpp"
 
 #include <unistd.h>

@@ -3,7 +3,7 @@
 #include "base/json/json.hpp"
 #include "load/deployment.hpp"
 #include "load/workload.hpp"
-#include "queenctl/arguments.hpp"
+#include "cli/arguments.hpp"
 
 #include <filesystem>
 #include <iostream>

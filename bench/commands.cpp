@@ -3,7 +3,7 @@
 #include "chaos/chaos.hpp"
 #include "command_line.hpp"
 #include "load/report.hpp"
-#include "queenctl/text_table.hpp"
+#include "cli/text_table.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>

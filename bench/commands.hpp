@@ -1,5 +1,5 @@
 #pragma once
-#include "queenctl/arguments.hpp"
+#include "cli/arguments.hpp"
 
 namespace queen::bench {
 

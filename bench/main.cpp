@@ -3,7 +3,7 @@
 #include "app/version.hpp"
 #include "commands.hpp"
 #include "pluginhost/isolation/child.hpp"
-#include "queenctl/queenctl.hpp"
+#include "cli/queenctl.hpp"
 #include "replay/record_command.hpp"
 #include "scenario.hpp"
 #include "settings/values.hpp"

@@ -14,9 +14,3 @@ function(queen_library name)
     target_sources(queen_${name} PRIVATE $<TARGET_OBJECTS:queen_${name}_cold>)
   endif()
 endfunction()
-
-# queen_include_tools(<target> PUBLIC|PRIVATE): headers are found as "queenctl/file.hpp".
-# Only quoted includes search that folder, because its scripts `format` and `version` would hide standard headers.
-function(queen_include_tools target scope)
-  target_compile_options(${target} ${scope} "-iquote${PROJECT_SOURCE_DIR}/tools")
-endfunction()

@@ -19,6 +19,10 @@ set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1")
 set(CMAKE_CXX_FLAGS_DEBUG "-O1 -g1")
 set(CMAKE_C_FLAGS_DEBUG "-O1 -g1")
 
+# Headers are found as "cli/file.hpp". Only quoted includes search the root, whose folder `compare`
+# has the name of a standard header.
+add_compile_options(-iquote${PROJECT_SOURCE_DIR})
+
 # The broker finds its plugins beside itself: bin/ and plugins/ in the build tree,
 # bin/ and lib/queen/plugins/ when installed.
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin")

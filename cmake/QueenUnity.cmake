@@ -61,7 +61,6 @@ function(queen_make_units target)
     list(APPEND apart "${file}")
   endforeach()
   set_target_properties(${target} PROPERTIES SOURCES "${apart}")
-  target_compile_options(${target} PRIVATE "-iquote${PROJECT_SOURCE_DIR}")
 endfunction()
 
 # The C++ sources of the target, relative to the root of the project.

@@ -1,5 +1,4 @@
 # Order follows the dependency arrows of CONTRIBUTING.md: down, never up.
-add_subdirectory(include)
 add_subdirectory(base)
 add_subdirectory(model)
 add_subdirectory(settings)

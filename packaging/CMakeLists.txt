@@ -11,12 +11,12 @@ install(FILES completion/queenctl.fish DESTINATION share/fish/vendor_completions
 install(DIRECTORY ../docs ../config DESTINATION share/doc/queen-broker)
 install(FILES ../README.md ../CHANGELOG.md ../SECURITY.md DESTINATION share/doc/queen-broker)
 # Parts of the manual lie beside the code that they describe. They keep their paths, so its links work.
-foreach(page bench/README.md bench/comparisons.md bench/measurements.md bench/workloads.yaml clients/mechanisms.md
-    core/include/queen/plugin/README.md core/include/queen/plugin/ranked_source.md sql/functions/conditions/README.md)
+foreach(page bench/README.md compare/comparisons.md bench/measurements.md bench/workloads.yaml clients/mechanisms.md
+    sdk/include/queen/plugin/README.md sdk/include/queen/plugin/ranked_source.md sql/functions/conditions/README.md)
   cmake_path(GET page PARENT_PATH folder)
   install(FILES ../${page} DESTINATION share/doc/queen-broker/${folder})
 endforeach()
-install(DIRECTORY ../examples/plugins/ ../plugins/fairshare ../plugins/ranked ../plugins/limits ../plugins/sticky
+install(DIRECTORY ../sdk/templates/ ../plugins/fairshare ../plugins/ranked ../plugins/limits ../plugins/sticky
   DESTINATION share/queen-plugin/examples COMPONENT plugin-sdk
   PATTERN CMakeLists.txt EXCLUDE REGEX "(fairshare|ranked|limits|sticky)/README.md$" EXCLUDE)
 install(FILES ../LICENSE DESTINATION share/doc/queen-broker RENAME copyright)

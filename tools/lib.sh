@@ -38,7 +38,7 @@ declare -A QUEEN_SERVICES=(
 # and all targets except the tests.
 QUEEN_START_TARGETS=(queend hotlist sqlscan fairshare timers)
 QUEEN_RUN_TARGETS=(queend queenctl shipped_plugins)
-QUEEN_PRODUCT_TARGETS=({core,plugins,tools,examples,bench}/all)
+QUEEN_PRODUCT_TARGETS=({core,plugins,cli,examples,bench}/all)
 
 # Huge pages save a sixth of the time that Clang takes to parse a file.
 QUEEN_HUGE_PAGES=glibc.malloc.hugetlb=1

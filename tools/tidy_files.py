@@ -13,7 +13,7 @@ from pathlib import Path
 HEADERS = (".hpp", ".h")
 PATTERNS = ("*.cpp", "*.c", "*.hpp", "*.h")
 INCLUDE = re.compile(r'^#include ["<](.+?)[">]', re.MULTILINE)
-INCLUDE_PATH = ("core", "core/include", "plugins", "tools", "tests", "bench", ".")
+INCLUDE_PATH = ("core", "sdk/include", "sdk/conformance", "plugins", "tests", "bench", "compare", ".")
 
 
 def git_names(command: str, *options: str) -> set[str]:

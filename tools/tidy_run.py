@@ -15,8 +15,7 @@ from pathlib import Path
 
 from tidy_cache import Cache
 
-# A header borrows the flags of a file near it, which may not use bench/harness.
-OPTIONS = ("--quiet", "--config-file=.clang-tidy", f"--extra-arg=-I{Path.cwd()}/bench")
+OPTIONS = ("--quiet", "--config-file=.clang-tidy")
 NOISE = re.compile(r"^.*(warnings? generated|Suppressed|Use -header-filter).*\n", re.MULTILINE)
 
 

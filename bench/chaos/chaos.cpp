@@ -6,7 +6,7 @@
 #include "load/report.hpp"
 #include "load/sqs_messages.hpp"
 #include "pause.hpp"
-#include "queenctl/text_table.hpp"
+#include "cli/text_table.hpp"
 #include "subject.hpp"
 
 #include <algorithm>

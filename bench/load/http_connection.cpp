@@ -1,6 +1,6 @@
 #include "load/http_connection.hpp"
 
-#include "queenctl/text_table.hpp"
+#include "cli/text_table.hpp"
 
 #include <Poco/Exception.h>
 #include <Poco/Net/SocketAddress.h>

@@ -2,7 +2,7 @@
 
 #include "harness/sql_session.hpp"
 #include "load/traffic.hpp"
-#include "queenctl/text_table.hpp"
+#include "cli/text_table.hpp"
 
 #include <cmath>
 

@@ -1,6 +1,6 @@
 #include "load/report.hpp"
 
-#include "queenctl/text_table.hpp"
+#include "cli/text_table.hpp"
 #include "subject.hpp"
 
 #include <array>

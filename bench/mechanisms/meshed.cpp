@@ -10,7 +10,7 @@
 #include "mechanisms/producers.hpp"
 #include "pause.hpp"
 #include "quantiles.hpp"
-#include "queenctl/text_table.hpp"
+#include "cli/text_table.hpp"
 #include "scenario.hpp"
 #include "scrape.hpp"
 #include "subject.hpp"

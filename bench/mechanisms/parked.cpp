@@ -2,7 +2,7 @@
 // and who is woken when something does.
 #include "harness/api.hpp"
 #include "pause.hpp"
-#include "queenctl/text_table.hpp"
+#include "cli/text_table.hpp"
 #include "scenario.hpp"
 #include "subject.hpp"
 

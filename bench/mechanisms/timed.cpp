@@ -12,7 +12,7 @@
 #include "mechanisms/timer_client.hpp"
 #include "pause.hpp"
 #include "quantiles.hpp"
-#include "queenctl/text_table.hpp"
+#include "cli/text_table.hpp"
 #include "scenario.hpp"
 #include "subject.hpp"
 

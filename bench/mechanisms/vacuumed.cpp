@@ -8,7 +8,7 @@
 #include "mechanisms/cluster.hpp"
 #include "mechanisms/timer_client.hpp"
 #include "pause.hpp"
-#include "queenctl/text_table.hpp"
+#include "cli/text_table.hpp"
 #include "scenario.hpp"
 #include "scrape.hpp"
 #include "subject.hpp"

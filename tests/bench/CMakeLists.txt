@@ -8,9 +8,6 @@ queen_python_test(bench.soak_ledger soak_ledger_test LABELS project PATH clients
 queen_test_program(bench_commands_test DEPENDS queen_ab_report queen_sweep queen_test_support)
 add_dependencies(bench_commands_test queen-bench package-history)
 queen_suite(bench_run_test PROGRAM bench_commands_test LABELS slow SOURCES run_test.cpp)
-queen_suite(bench_ab_test PROGRAM bench_commands_test LABELS slow SOURCES ab_test.cpp replay_test.cpp
-  FILTER -Replay.AbRunsAFile*)
-queen_suite(bench_ab_test.recording PROGRAM bench_commands_test LABELS plugin FILTER Replay.AbRunsAFile*)
 queen_suite(bench_sweep_test PROGRAM bench_commands_test LABELS http SOURCES sweep_test.cpp
   SLOW Sweep.NoRouteGrows* TIMEOUT 1200)
 queen_suite(bench_chaos_test PROGRAM bench_commands_test LABELS crash SOURCES chaos_test.cpp)

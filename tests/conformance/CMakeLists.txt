@@ -12,7 +12,7 @@ conformance(ranked_backlog ranked --options "order: backlog")
 conformance(ranked_fair ranked --options "order: fair, weights: [customer1=9], max_wait: 100ms")
 conformance(limits limits --options "rate: ['*=20', customer1=2], in_flight: ['*=2', customer2=1]")
 conformance(fairshare_affinity fairshare --options "affinity: 200ms")
-add_fixture(regions "${PROJECT_SOURCE_DIR}/examples/plugins/regions.cpp")
+add_fixture(regions "${PROJECT_SOURCE_DIR}/sdk/templates/regions.cpp")
 conformance(regions fixture_regions)
 foreach(recipe ageing deadlines largest-first regions)
   conformance(script_${recipe} script --options "file: '${PROJECT_SOURCE_DIR}/examples/scripts/${recipe}.lua'")
@@ -39,7 +39,7 @@ add_dependencies(plugin_kit_test queenctl queend fixture_faulty hotlist fairshar
 # The suites over the vendor's mesh and driver of tests/abi, whole and broken: a suite that nothing
 # fails says nothing.
 set(vendor "${PROJECT_SOURCE_DIR}/tests/abi/vendor")
-set(checks "${PROJECT_SOURCE_DIR}/tools/conformance")
+set(checks "${PROJECT_SOURCE_DIR}/sdk/conformance")
 add_library(vendor_conformance OBJECT "${vendor}/murmur_test.cpp" "${vendor}/beat_test.cpp"
   "${checks}/mesh_conformance.cpp" "${checks}/timers_conformance.cpp" "${checks}/scripted_timers.cpp")
 target_link_libraries(vendor_conformance PRIVATE queen_warnings queen::plugin_api GTest::gtest)

@@ -59,7 +59,7 @@ class GeneratedPages(unittest.TestCase):
 
     def test_an_undocumented_change_fails_the_check(self) -> None:
         root = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for folder in ("core", "docs/reference", "plugins", "sql/functions", "tools"):
+        for folder in ("core", "docs/reference", "plugins", "sdk", "sql/functions", "tools"):
             shutil.copytree(ROOT / folder, root / folder)
         for page, name, line, complaint in CHANGES:
             with self.subTest(complaint):

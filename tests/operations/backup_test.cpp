@@ -1,9 +1,9 @@
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
 #include "harness/sql_session.hpp"
-#include "queenctl/operations/pg_tools.hpp"
+#include "cli/operations/pg_tools.hpp"
 #include "support/postgres.hpp"
-#include "tools/queenctl/command_line.hpp"
+#include "cli/command_line.hpp"
 
 #include <gmock/gmock.h>
 

@@ -1,7 +1,7 @@
 #include "harness/sql_session.hpp"
-#include "queenctl/operations/checks.hpp"
+#include "cli/operations/checks.hpp"
 #include "support/postgres.hpp"
-#include "tools/queenctl/command_line.hpp"
+#include "cli/command_line.hpp"
 
 #include <gmock/gmock.h>
 

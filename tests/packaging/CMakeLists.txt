@@ -4,7 +4,7 @@ queen_suite(proxy_test PROGRAM cluster_test LABELS cluster SOURCES example_file.
 queen_suite(container_test PROGRAM cluster_test FIRST_START LABELS crash SOURCES container_test.cpp)
 queen_suite(patroni_test PROGRAM cluster_test LABELS slow TIMEOUT 1200
   SOURCES patroni_test.cpp "${PROJECT_SOURCE_DIR}/bench/chaos/background_traffic.cpp")
-target_link_libraries(cluster_test PRIVATE queen_replay)
+target_link_libraries(cluster_test PRIVATE queen_load)
 queen_unit(cluster_test deployments packaging background_traffic.cpp)
 
 queen_python_test(packaging.proxy_settings proxy_settings_test BROKER LABELS cluster TIMEOUT 600)

@@ -269,9 +269,9 @@ Findings clocks(const Tree& tree) {
     // Suites against real processes need deadlines of real time; others have a ManualClock. The
     // sweep reads the CPU clocks of other processes.
     static const std::string may_read(
-        R"(^(bench/(harness|sweep)|examples|tests/(http|crash|cluster|sdk|support))/.*)");
+        R"(^(harness|bench/sweep|examples|tests/(http|crash|cluster|sdk|support))/.*)");
     // Each with its reason in the source.
-    const std::set<std::string> may_wait{"bench/harness/eventually.hpp", "bench/pause.cpp",
+    const std::set<std::string> may_wait{"harness/eventually.hpp", "bench/pause.cpp",
                                          "core/app/embedded/data_directory.cpp"};
     Findings findings;
     for (const std::string& path : files(tree, "", kSources)) {

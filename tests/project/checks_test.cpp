@@ -43,10 +43,10 @@ TEST(ProjectChecks, AFolderWithoutAPlaceInTheOrderIsFound) {
 }
 
 TEST(ProjectChecks, APublicHeaderThatNeedsTheCoreIsFound) {
-    EXPECT_THAT(include_arrows({{"core/include/queen/plugin/a.h", "#include <stdint.h>\n"}}),
+    EXPECT_THAT(include_arrows({{"sdk/include/queen/plugin/a.h", "#include <stdint.h>\n"}}),
                 IsEmpty());
     EXPECT_THAT(
-        include_arrows({{"core/include/queen/plugin/a.hpp", "#include \"base/result.hpp\"\n"}}),
+        include_arrows({{"sdk/include/queen/plugin/a.hpp", "#include \"base/result.hpp\"\n"}}),
         ElementsAre(HasSubstr("may not include base/result.hpp")));
 }
 

@@ -15,7 +15,7 @@ cmake_minimum_required(VERSION 4.4)
 project(small CXX)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 include("{ROOT}/cmake/QueenUnity.cmake")
-include_directories(core core/include)
+include_directories(core sdk/include)
 add_library(small core/first.cpp core/second.cpp core/own_flags.cpp tests/user.cpp tests/exempt.cpp)
 set_source_files_properties(core/own_flags.cpp PROPERTIES COMPILE_DEFINITIONS OWN)
 queen_make_units(small)
@@ -24,7 +24,7 @@ SOURCES = {
     "core/alone.hpp": "",
     "core/first.cpp": '#include "base/outer.hpp"\n',
     "core/base/outer.hpp": "#include <queen/inner.hpp>\n",
-    "core/include/queen/inner.hpp": "",
+    "sdk/include/queen/inner.hpp": "",
     "core/in_no_target.cpp": "",
     "core/own_flags.cpp": "static_assert(OWN);\n",
     "core/second.cpp": "",
@@ -108,9 +108,9 @@ class Tidy(Checkout):
         self.git("clone", ".", other)
         self.folder = Path(other)
         self.assert_reuses(5, set())
-        self.add_finding("core/include/queen/inner.hpp")
+        self.add_finding("sdk/include/queen/inner.hpp")
         for _ in range(2):
-            self.assert_reuses(4, {"core/include/queen/inner.hpp"})
+            self.assert_reuses(4, {"sdk/include/queen/inner.hpp"})
 
     def test_a_result_depends_on_the_checks_the_flags_and_the_exemptions(self) -> None:
         self.append("core/second.cpp", "#ifdef LATER\n")
@@ -128,8 +128,8 @@ class Tidy(Checkout):
         self.assert_reuses(0, {"core/second.cpp"})
 
     def test_a_changed_header_selects_the_files_that_include_it(self) -> None:
-        self.add_finding("core/include/queen/inner.hpp")
-        self.assert_reports("tools/tidy --changed", {"core/include/queen/inner.hpp"})
+        self.add_finding("sdk/include/queen/inner.hpp")
+        self.assert_reports("tools/tidy --changed", {"sdk/include/queen/inner.hpp"})
         selected = self.call("/usr/bin/python3", "tools/tidy_files.py", "--since=HEAD", fails=False)
         self.assertEqual(selected, "core/first.cpp\n")
 

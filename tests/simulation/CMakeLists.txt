@@ -5,8 +5,7 @@ set_target_properties(process_mesh PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${CMAKE_
 queen_test_program(simulation_test
   SOURCES fairness_test.cpp simulated_cluster.cpp simulated_queue.cpp simulated_workers.cpp wakeup_scenario.cpp
     wakeups_test.cpp library_workers.cpp placement_test.cpp slots_test.cpp
-  DEPENDS queen_test_support queen::app queen::http_front queen_conformance)
-queen_include_tools(simulation_test PRIVATE)
+  DEPENDS queen_test_support queen::app queen::http_front queen::simulator)
 add_dependencies(simulation_test process_mesh shipped_plugins)
 
 # `./test all` has the default sources, and one topology of each other source for the scripted

@@ -2,7 +2,7 @@
 #include "support/postgres.hpp"
 #include "support/tokens.hpp"
 #include "tls/support.hpp"
-#include "tools/queenctl/command_line.hpp"
+#include "cli/command_line.hpp"
 
 #include <gmock/gmock.h>
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 FAMILIES = Path("core/metrics/families.hpp")
 PLUGIN_METRICS = Path("core/metrics/plugin_metrics.cpp")
-RANKED_SOURCE = Path("core/include/queen/plugin/ranked_source.hpp")
+RANKED_SOURCE = Path("sdk/include/queen/plugin/ranked_source.hpp")
 
 INTRODUCTION = """\
 # Metrics

@@ -12,6 +12,5 @@ add_dependencies(ranked_test queend ranked limits sticky)
 queen_test(fairshare_test
   LABELS plugin
   SOURCES fairshare_test.cpp policies_test.cpp
-  DEPENDS queen_conformance)
-queen_include_tools(fairshare_test PRIVATE)
+  DEPENDS queen::simulator)
 add_dependencies(fairshare_test fairshare script)

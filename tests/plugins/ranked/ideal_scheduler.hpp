@@ -1,7 +1,7 @@
 // Worst-case fair queuing (WF2Q+) that learns each job's duration when it starts the job, and has
 // no prefetching. Like a real scheduler, it cannot interrupt a job or prefer the short ones.
 #pragma once
-#include "conformance/simulation.hpp"
+#include "simulator/simulation.hpp"
 
 #include <deque>
 #include <queue>

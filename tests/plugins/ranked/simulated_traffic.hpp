@@ -1,6 +1,6 @@
 // Plays jobs through a shipped source, in the simulation that `queen-bench what-if` uses.
 #pragma once
-#include "conformance/simulation.hpp"
+#include "simulator/simulation.hpp"
 #include "support/paths.hpp"
 
 #include <gtest/gtest.h>

@@ -1,2 +1,0 @@
-add_subdirectory(conformance)
-add_subdirectory(queenctl)
