@@ -1,8 +1,8 @@
 #include "http/streams/stream_reader.hpp"
 
 #include "base/text/text.hpp"
-#include "http/messaging/ack_fields.hpp"
-#include "http/messaging/push_reader.hpp"
+#include "http/ack/ack_fields.hpp"
+#include "http/push/push_reader.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"

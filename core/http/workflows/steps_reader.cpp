@@ -2,9 +2,9 @@
 
 #include "base/text/text.hpp"
 #include "broker/produce/delayed_push.hpp"
-#include "http/messaging/ack_fields.hpp"
-#include "http/messaging/job_options.hpp"
-#include "http/messaging/message_headers.hpp"
+#include "http/ack/ack_fields.hpp"
+#include "http/jobs/job_options.hpp"
+#include "http/parsing/message_headers.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"

@@ -116,7 +116,7 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._is_duration(p_value jsonb) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT p_value BETWEEN '0' AND '999999999999' $$;
 
--- Why the job options of an item are invalid, or null. core/http/messaging/job_options.cpp has the same rules, but a
+-- Why the job options of an item are invalid, or null. core/http/jobs/job_options.cpp has the same rules, but a
 -- function cannot warn its caller, so this one also rejects what that one ignores.
 CREATE OR REPLACE FUNCTION queen._job_fields_error(p_item jsonb) RETURNS text
 LANGUAGE plpgsql STABLE AS $$
@@ -147,7 +147,7 @@ BEGIN
 END $$;
 
 -- Raises an error if an item relies on a job id that its queue would ignore. JobQueues in
--- core/http/messaging/job_reader.hpp has the same rule.
+-- core/http/jobs/job_reader.hpp has the same rule.
 CREATE OR REPLACE FUNCTION queen._require_tracking(p_tenant uuid, p_items jsonb) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE

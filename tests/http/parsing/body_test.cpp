@@ -1,4 +1,4 @@
-#include "http/admin/configure_reader.hpp"
+#include "http/queues/configure_reader.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_check.hpp"
 
