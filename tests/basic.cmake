@@ -27,7 +27,7 @@ queen_label(basic clients clients.django clients.fastapi clients.fastify)
 
 # The SQS and SQL interfaces.
 queen_label(basic sdk sdk.sqs)
-queen_label(basic jobs jobs.options)
+queen_label(basic broker broker.push.options)
 
 # The console in a browser.
 if(QUEEN_BUILD_CONSOLE)

@@ -21,7 +21,7 @@ constexpr std::size_t kSampleBytes = std::size_t{32} << 20;
 constexpr int kFetchRows = 50; ///< few, because a row can hold megabytes
 
 // Each query returns the kind of a value, its queue, its format (envelope, zstd or segment) and its
-// bytes. A queue's current setting says nothing about what it has stored. tests/jobs/keys_test.py
+// bytes. A queue's current setting says nothing about what it has stored. tests/cli/keys_test.py
 // fails if the schema has an encrypted column that is missing here.
 constexpr std::array kEncryptedColumns{
     R"sql(select 'messages', (select queue from queen._partition_names(s.partition_id)),

@@ -36,3 +36,8 @@ queen_test(queenctl_http_test
 queen_unit(queenctl_http_test candidates candidates_command_test.cpp)
 queen_unit(queenctl_http_test groups groups_commands_test.cpp)
 queen_unit(queenctl_http_test mesh mesh_command_test.cpp)
+
+# Against a real broker.
+foreach(name IN ITEMS commands keys)
+  queen_python_test(cli.${name} ${name}_test BROKER PATH tests/broker LABELS http TIMEOUT 900)
+endforeach()

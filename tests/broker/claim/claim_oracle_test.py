@@ -17,7 +17,7 @@ CURSOR_COLUMNS = ("committed, delivered_to, unfinished, shared, total_consumed, 
 
 def released_functions():
     """Moves the functions of schema 8 to the schema `oracle`. They work on today's tables."""
-    with tarfile.open(Path(__file__).parents[1] / "sql/upgrade/release_8.tar.xz") as archive:
+    with tarfile.open(Path(__file__).parents[2] / "sql/upgrade/release_8.tar.xz") as archive:
         dump = archive.extractfile("release_8.sql").read().decode()
     types = re.findall(r"^CREATE TYPE queen\.(?:piece|key_limits|selection) AS .*?;$", dump, re.M | re.S)
     functions = {match[1]: match[0]

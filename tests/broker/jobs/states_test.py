@@ -7,7 +7,7 @@ from pathlib import Path
 from harness import HOUR, Case, Queue, column, fence, shared_broker, unique
 from support.waiting import eventually
 
-MANUAL = Path(__file__).parents[2] / "docs/api/job-states.md"
+MANUAL = Path(__file__).parents[3] / "docs/api/job-states.md"
 
 
 def setUpModule():

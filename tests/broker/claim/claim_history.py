@@ -20,7 +20,7 @@ class Site:
             create sequence public.seconds; select setval('public.seconds', extract(epoch from now())::bigint);
             create or replace function queen._clock() returns timestamptz language sql volatile
                 return to_timestamp(pg_sequence_last_value('public.seconds'))""")
-        self.database.execute((Path(__file__).parents[1] / "sql/short_calls.sql").read_text())
+        self.database.execute((Path(__file__).parents[2] / "sql/short_calls.sql").read_text())
 
     def rows(self, query, *arguments):
         return self.database.execute(query, arguments or None).fetchall()
