@@ -1,8 +1,8 @@
 #include "command_line.hpp"
 
 #include "base/text/text_input.hpp"
-#include "commands.hpp"
 #include "cli/text_table.hpp"
+#include "commands.hpp"
 #include "settings/values.hpp"
 
 #include <unistd.h>

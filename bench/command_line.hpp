@@ -1,9 +1,9 @@
 // Option handling that several commands share. A usage error is a std::invalid_argument.
 #pragma once
 #include "base/json/json.hpp"
+#include "cli/arguments.hpp"
 #include "load/deployment.hpp"
 #include "load/workload.hpp"
-#include "cli/arguments.hpp"
 
 #include <filesystem>
 #include <iostream>

@@ -1,9 +1,9 @@
 #include "commands.hpp"
 
 #include "chaos/chaos.hpp"
+#include "cli/text_table.hpp"
 #include "command_line.hpp"
 #include "load/report.hpp"
-#include "cli/text_table.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>

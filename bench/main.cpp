@@ -1,9 +1,9 @@
 // queen-bench: the benchmark and fault-injection tool.
 #include "ab/command.hpp"
 #include "app/version.hpp"
+#include "cli/queenctl.hpp"
 #include "commands.hpp"
 #include "pluginhost/isolation/child.hpp"
-#include "cli/queenctl.hpp"
 #include "replay/record_command.hpp"
 #include "scenario.hpp"
 #include "settings/values.hpp"

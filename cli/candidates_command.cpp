@@ -228,19 +228,15 @@ void print(std::ostream& out, json::Value root, const std::optional<Look>& befor
         table.add(std::move(row));
     };
     const auto none = [](json::Value) { return std::string(); };
-    add(
-        "id", [](json::Value source) { return to_plain(source["id"]); }, none);
-    add(
-        "version", [](json::Value source) { return to_plain(source["version"]); }, none);
+    add("id", [](json::Value source) { return to_plain(source["id"]); }, none);
+    add("version", [](json::Value source) { return to_plain(source["version"]); }, none);
     add("state", state_of, none);
     const auto is_isolated = [](json::Value source) {
         return source["process"].string().empty() ? "no" : "yes";
     };
     add("isolated", is_isolated, none);
-    add(
-        "faults", [](json::Value source) { return faults_of(source["faults"]); }, none);
-    add(
-        "starved partitions", [](json::Value source) { return to_plain(source["starved"]); }, none);
+    add("faults", [](json::Value source) { return faults_of(source["faults"]); }, none);
+    add("starved partitions", [](json::Value source) { return to_plain(source["starved"]); }, none);
     for (const std::string& name : names_of(sources)) {
         add(
             name, [&](json::Value source) { return statistic_cell(source["stats"][name]); },

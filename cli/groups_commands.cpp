@@ -1,8 +1,8 @@
-#include "model/names.hpp"
 #include "cli/command.hpp"
 #include "cli/json_text.hpp"
 #include "cli/safeguards.hpp"
 #include "cli/text_table.hpp"
+#include "model/names.hpp"
 
 #include <array>
 #include <functional>

@@ -16,7 +16,7 @@ std::atomic<bool> signalled{false};
 LineReader::LineReader(int descriptor, std::string encoding)
     : descriptor_(descriptor), decoder_(std::move(encoding)) {
     signalled = false;
-    struct sigaction action {};
+    struct sigaction action{};
     action.sa_handler = [](int) { signalled = true; };
     action.sa_flags = static_cast<int>(SA_RESTART | SA_RESETHAND);
     for (std::size_t i = 0; i < kSignals.size(); ++i) {

@@ -1,6 +1,6 @@
 // queenctl - the operator's command line over HTTP, and checks of settings and plugins.
-#include "pluginhost/isolation/child.hpp"
 #include "cli/queenctl.hpp"
+#include "pluginhost/isolation/child.hpp"
 
 #include <Poco/Event.h>
 #include <sys/ioctl.h>

@@ -2,8 +2,8 @@
 
 #include "base/json/json.hpp"
 #include "base/text/text_input.hpp"
-#include "model/uuid7.hpp"
 #include "cli/json_text.hpp"
+#include "model/uuid7.hpp"
 #include "settings/values.hpp"
 
 #include <Poco/Exception.h>

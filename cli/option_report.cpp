@@ -1,7 +1,7 @@
 #include "cli/option_report.hpp"
 
-#include "model/queue_options.hpp"
 #include "cli/json_text.hpp"
+#include "model/queue_options.hpp"
 
 namespace queen::ctl {
 namespace {

@@ -1,7 +1,7 @@
-#include "pluginhost/plugin_check.hpp"
 #include "cli/command.hpp"
 #include "cli/plugin_files.hpp"
 #include "cli/text_table.hpp"
+#include "pluginhost/plugin_check.hpp"
 #include "settings/settings.hpp"
 
 #include <ostream>

@@ -1,9 +1,9 @@
 // Finds plugin libraries for the commands that have no configuration file.
 #pragma once
-#include "simulator/runner.hpp"
-#include "pluginhost/library.hpp"
 #include "cli/text_table.hpp"
+#include "pluginhost/library.hpp"
 #include "settings/settings.hpp"
+#include "simulator/runner.hpp"
 
 #include <filesystem>
 #include <string>

@@ -1,8 +1,8 @@
 // `queenctl plugin test`: runs the conformance checks on a library and reports the results.
 #include "base/estimate.hpp"
+#include "cli/command.hpp"
 #include "cli/conformance/key_shares.hpp"
 #include "cli/conformance/subjects.hpp"
-#include "cli/command.hpp"
 #include "cli/plugin_files.hpp"
 #include "cli/text_table.hpp"
 #include "settings/values.hpp"

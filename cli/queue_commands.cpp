@@ -1,10 +1,10 @@
 #include "base/text/text_input.hpp"
-#include "model/queue_options.hpp"
 #include "cli/command.hpp"
 #include "cli/json_text.hpp"
 #include "cli/option_report.hpp"
 #include "cli/safeguards.hpp"
 #include "cli/text_table.hpp"
+#include "model/queue_options.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>

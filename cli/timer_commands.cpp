@@ -2,10 +2,10 @@
 #include "base/text/base64.hpp"
 #include "base/text/text.hpp"
 #include "base/text/text_input.hpp"
-#include "model/uuid7.hpp"
 #include "cli/command.hpp"
 #include "cli/json_text.hpp"
 #include "cli/text_table.hpp"
+#include "model/uuid7.hpp"
 #include "settings/values.hpp"
 
 #include <array>

@@ -1,7 +1,7 @@
-#include "model/names.hpp"
 #include "cli/command.hpp"
 #include "cli/json_text.hpp"
 #include "cli/text_table.hpp"
+#include "model/names.hpp"
 
 #include <ostream>
 

@@ -90,16 +90,12 @@ void HttpClient::send(std::string_view bytes) {
 }
 
 bool HttpClient::readable(std::chrono::milliseconds time) {
-    struct pollfd watched {
-        fd_, POLLIN, 0
-    };
+    struct pollfd watched{fd_, POLLIN, 0};
     return !buffer_.empty() || poll(&watched, 1, static_cast<int>(time.count())) > 0;
 }
 
 bool HttpClient::fill() {
-    struct pollfd watched {
-        fd_, POLLIN, 0
-    };
+    struct pollfd watched{fd_, POLLIN, 0};
     int ready = 0;
     do {
         ready = poll(&watched, 1, static_cast<int>(timeout_.count()));

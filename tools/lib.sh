@@ -19,7 +19,7 @@ QUEEN_BASIC_TEST_PACKAGES=(
 )
 QUEEN_OTHER_TEST_PACKAGES=(
     "${QUEEN_CLANG_PACKAGES[@]}" "${QUEEN_MANUAL_PACKAGES[@]}" flake8 mypy shellcheck python3-griffe
-    chromium libfaketime libnss-wrapper pgbouncer haproxy nginx tini gunicorn
+    clang-format-22 chromium libfaketime libnss-wrapper pgbouncer haproxy nginx tini gunicorn
     python3-boto3 python3-celery python3-gevent python3-pycurl python3-pydantic python3-watchdog
 )
 QUEEN_SLOW_TEST_PACKAGES=(

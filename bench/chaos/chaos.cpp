@@ -3,10 +3,10 @@
 #include "chaos/canceller.hpp"
 #include "chaos/enqueuer.hpp"
 #include "chaos/stepper.hpp"
+#include "cli/text_table.hpp"
 #include "load/report.hpp"
 #include "load/sqs_messages.hpp"
 #include "pause.hpp"
-#include "cli/text_table.hpp"
 #include "subject.hpp"
 
 #include <algorithm>

@@ -41,10 +41,9 @@ void LinkedBroker::start() {
 }
 
 Testbed::Testbed(const std::string& queend)
-    : spool_disk(directory.path() + "/disk", 2U << 20U),
-      postgres(directory.path()), brokers{{{directory.path(), "direct", queend, ""},
-                                           {directory.path(), "spooling", queend,
-                                            spool_disk.path() + "/spool"}}} {
+    : spool_disk(directory.path() + "/disk", 2U << 20U), postgres(directory.path()),
+      brokers{{{directory.path(), "direct", queend, ""},
+               {directory.path(), "spooling", queend, spool_disk.path() + "/spool"}}} {
     restore_links();
     for (LinkedBroker& broker : brokers) {
         broker.start();

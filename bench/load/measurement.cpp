@@ -1,8 +1,8 @@
 #include "load/measurement.hpp"
 
+#include "cli/text_table.hpp"
 #include "harness/sql_session.hpp"
 #include "load/traffic.hpp"
-#include "cli/text_table.hpp"
 
 #include <cmath>
 

@@ -36,7 +36,7 @@ Result<void> set_delivery(Workload& workload, const std::string& text) {
 }
 
 template <class T>
-Setter in_range(T Workload::*field, Result<T> (*parse)(std::string_view), T min, T max,
+Setter in_range(T Workload::* field, Result<T> (*parse)(std::string_view), T min, T max,
                 const std::string& expected) {
     return [=](Workload& workload, const std::string& text) -> Result<void> {
         const Result<T> value = parse(text);
@@ -48,22 +48,22 @@ Setter in_range(T Workload::*field, Result<T> (*parse)(std::string_view), T min,
     };
 }
 
-Setter integer(std::int64_t Workload::*field, std::int64_t min, std::int64_t max) {
+Setter integer(std::int64_t Workload::* field, std::int64_t min, std::int64_t max) {
     return in_range(field, settings::parse_whole, min, max,
                     "an integer from " + std::to_string(min) + " to " + std::to_string(max));
 }
 
-Setter number(double Workload::*field, int max) {
+Setter number(double Workload::* field, int max) {
     return in_range<double>(field, settings::parse_real, 0, max,
                             "a number from 0 to " + std::to_string(max));
 }
 
-Setter delay(Nanoseconds Workload::*field) {
+Setter delay(Nanoseconds Workload::* field) {
     return in_range<Nanoseconds>(field, settings::parse_duration, {}, std::chrono::seconds(10),
                                  "a duration from 0s to 10s");
 }
 
-Setter boolean(bool Workload::*field) {
+Setter boolean(bool Workload::* field) {
     return in_range(field, settings::parse_yaml_boolean, false, true, "true or false");
 }
 

@@ -4,13 +4,13 @@
 // kinds take short turns, so that a machine whose speed drifts favours none. Without a mesh, the
 // poll for other brokers' writes wakes a waiting pop. That is measured once, and not under load.
 #include "base/clock.hpp"
+#include "cli/text_table.hpp"
 #include "harness/api.hpp"
 #include "harness/free_port.hpp"
 #include "mechanisms/cluster.hpp"
 #include "mechanisms/producers.hpp"
 #include "pause.hpp"
 #include "quantiles.hpp"
-#include "cli/text_table.hpp"
 #include "scenario.hpp"
 #include "scrape.hpp"
 #include "subject.hpp"

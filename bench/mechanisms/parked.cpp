@@ -1,8 +1,8 @@
 // What waiting costs: memory and threads of parked pops, statements and CPU while nothing happens,
 // and who is woken when something does.
+#include "cli/text_table.hpp"
 #include "harness/api.hpp"
 #include "pause.hpp"
-#include "cli/text_table.hpp"
 #include "scenario.hpp"
 #include "subject.hpp"
 

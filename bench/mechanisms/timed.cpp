@@ -5,6 +5,7 @@
 // first broker; all of them read one clock here.
 #include "base/clock.hpp"
 #include "base/text/text.hpp"
+#include "cli/text_table.hpp"
 #include "harness/api.hpp"
 #include "harness/sql_session.hpp"
 #include "mechanisms/cluster.hpp"
@@ -12,7 +13,6 @@
 #include "mechanisms/timer_client.hpp"
 #include "pause.hpp"
 #include "quantiles.hpp"
-#include "cli/text_table.hpp"
 #include "scenario.hpp"
 #include "subject.hpp"
 

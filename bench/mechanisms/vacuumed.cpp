@@ -4,11 +4,11 @@
 // timers far ahead that stay. How long a worker was on the table, and its CPU, is what the server's
 // log says of each run; how many workers were seen at once is from looks at pg_stat_activity.
 #include "base/clock.hpp"
+#include "cli/text_table.hpp"
 #include "harness/sql_session.hpp"
 #include "mechanisms/cluster.hpp"
 #include "mechanisms/timer_client.hpp"
 #include "pause.hpp"
-#include "cli/text_table.hpp"
 #include "scenario.hpp"
 #include "scrape.hpp"
 #include "subject.hpp"

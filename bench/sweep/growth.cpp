@@ -31,7 +31,7 @@ double ratio(const Growth& row) {
                                       static_cast<double>(row.small.buffers + 1);
 }
 
-std::vector<std::string> distinct(const Report& report, std::string Growth::*field) {
+std::vector<std::string> distinct(const Report& report, std::string Growth::* field) {
     std::vector<std::string> values;
     for (const Growth& row : report.rows) {
         if (std::ranges::count(values, row.*field) == 0) {

@@ -71,7 +71,7 @@ std::string Variables::lookup(const std::string& path) const {
     json::Value value = response == responses_.end() ? json::Value() : response->second.root();
     while (std::getline(keys, key, '.')) {
         value = !value.is(json::Kind::array) ? value[key]
-                : key == "last"              ? value.at(value.size() - 1)
+                : key == "last" ? value.at(value.size() - 1)
                                 : value.at(std::stoul(numbers_.contains(key) ? lookup(key) : key));
     }
     if (!value.is(json::Kind::string) && !value.is(json::Kind::number)) {

@@ -1,8 +1,9 @@
 // Makes a loaded library the subject of each suite.
-#include "delivery.hpp"
-#include "simulator/loading.hpp"
-#include "mesh_conformance.hpp"
 #include "subjects.hpp"
+
+#include "delivery.hpp"
+#include "mesh_conformance.hpp"
+#include "simulator/loading.hpp"
 #include "timers_conformance.hpp"
 
 #include <unistd.h>

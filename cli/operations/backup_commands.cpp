@@ -1,9 +1,9 @@
 #include "base/text/text.hpp"
-#include "model/encryption.hpp"
 #include "cli/operations/backup_files.hpp"
 #include "cli/operations/pg_tools.hpp"
 #include "cli/progress_line.hpp"
 #include "cli/text_table.hpp"
+#include "model/encryption.hpp"
 #include "store/pool/conninfo.hpp"
 #include "store/schema/installer.hpp"
 

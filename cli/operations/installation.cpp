@@ -89,7 +89,7 @@ Result<settings::Settings> broker_settings(Session& session) {
 }
 
 Result<void> check_owner(const std::filesystem::path& directory) {
-    struct stat status {};
+    struct stat status{};
     if (stat(directory.c_str(), &status) != 0 || status.st_uid == geteuid()) {
         return {};
     }

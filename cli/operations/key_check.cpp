@@ -1,6 +1,6 @@
-#include "model/encryption.hpp"
 #include "cli/operations/checks.hpp"
 #include "cli/operations/encrypted_data.hpp"
+#include "model/encryption.hpp"
 
 #include <map>
 #include <set>

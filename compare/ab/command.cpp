@@ -6,9 +6,9 @@
 #include "ab/report.hpp"
 #include "ab/runner.hpp"
 #include "ab/setup.hpp"
-#include "command_line.hpp"
 #include "cli/plugin_files.hpp"
 #include "cli/text_table.hpp"
+#include "command_line.hpp"
 #include "settings/values.hpp"
 
 #include <Poco/String.h>

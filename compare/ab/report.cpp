@@ -2,8 +2,8 @@
 
 #include "ab/analysis.hpp"
 #include "ab/prefixes.hpp"
-#include "load/event_loop.hpp"
 #include "cli/text_table.hpp"
+#include "load/event_loop.hpp"
 #include "reports/page.hpp"
 
 namespace queen::bench::ab {

@@ -6,8 +6,8 @@
 #include "ab/analysis.hpp"
 #include "ab/load.hpp"
 #include "ab/setup.hpp"
-#include "pause.hpp"
 #include "cli/text_table.hpp"
+#include "pause.hpp"
 #include "scrape.hpp"
 
 #include <algorithm>

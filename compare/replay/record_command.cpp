@@ -1,10 +1,10 @@
 #include "replay/record_command.hpp"
 
+#include "cli/command.hpp"
+#include "cli/text_table.hpp"
 #include "command_line.hpp"
 #include "harness/eventually.hpp"
 #include "model/names.hpp"
-#include "cli/command.hpp"
-#include "cli/text_table.hpp"
 #include "replay/recorder.hpp"
 #include "settings/values.hpp"
 

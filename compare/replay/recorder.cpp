@@ -2,9 +2,9 @@
 
 #include "base/estimate.hpp"
 #include "base/text/text.hpp"
-#include "pause.hpp"
 #include "cli/json_text.hpp"
 #include "cli/text_table.hpp"
+#include "pause.hpp"
 
 #include <algorithm>
 

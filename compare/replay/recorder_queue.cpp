@@ -1,6 +1,6 @@
 // The requests with which a Recorder reads everything except the messages.
-#include "model/names.hpp"
 #include "cli/text_table.hpp"
+#include "model/names.hpp"
 #include "replay/queue_description.hpp"
 #include "replay/recorder.hpp"
 #include "settings/values.hpp"

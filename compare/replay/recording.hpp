@@ -2,8 +2,8 @@
 // docs/reference/comparisons.md.
 #pragma once
 #include "base/result.hpp"
-#include "simulator/simulation.hpp"
 #include "load/workload.hpp"
+#include "simulator/simulation.hpp"
 
 #include <set>
 #include <span>

@@ -22,9 +22,8 @@ constexpr std::size_t kReseedPage = 10'000;
 
 SimulatedBroker::SimulatedBroker(const Target& source, const QueueRules& rules, bool unordered,
                                  bool guarded, std::int64_t slots)
-    : target_(source),
-      key_(queue_key(kDefaultTenant, target_.queue)), scope_{{key_, kDefaultTenant, target_.queue},
-                                                             kQueueModeGroup},
+    : target_(source), key_(queue_key(kDefaultTenant, target_.queue)),
+      scope_{{key_, kDefaultTenant, target_.queue}, kQueueModeGroup},
       queue_(clock_, rules, unordered),
       audit_at_(guarded ? now() + kAuditInterval : SteadyTime::max()), host_(load_source()),
       source_(host_->sources().at(0).source), withholds_(source_->withholds_partitions()),

@@ -25,7 +25,7 @@ std::pair<std::string, double> unit_for(double seconds) {
 
 /// Draws one of three panels, with a line for each set-up.
 void draw_panel(Canvas& canvas, const Study& study, int place, const char* title,
-                Curve Prediction::*curve) {
+                Curve Prediction::* curve) {
     double last = 0, most = 0;
     for (const Alternative& alternative : study.alternatives) {
         for (const auto& [time, value] : alternative.prediction.*curve) {

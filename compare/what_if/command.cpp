@@ -1,8 +1,8 @@
 #include "what_if/command.hpp"
 
-#include "command_line.hpp"
 #include "cli/plugin_files.hpp"
 #include "cli/text_table.hpp"
+#include "command_line.hpp"
 #include "replay/assumptions.hpp"
 #include "replay/fields.hpp"
 #include "reports/canvas.hpp"

@@ -1,7 +1,7 @@
 #include "what_if/report.hpp"
 
-#include "load/event_loop.hpp"
 #include "cli/text_table.hpp"
+#include "load/event_loop.hpp"
 #include "replay/assumptions.hpp"
 
 #include <cmath>

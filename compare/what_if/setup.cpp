@@ -1,8 +1,8 @@
 #include "what_if/setup.hpp"
 
+#include "cli/plugin_files.hpp"
 #include "command_line.hpp"
 #include "model/customers.hpp"
-#include "cli/plugin_files.hpp"
 #include "settings/values.hpp"
 
 #include <Poco/String.h>

@@ -21,7 +21,7 @@ StopSignal::StopSignal(std::function<void()> reload) {
     sigaddset(&signals_, SIGINT);
     sigaddset(&signals_, SIGTERM);
     sigaddset(&signals_, SIGHUP); // Linux queues a blocked signal even if it is ignored
-    struct sigaction hang_up {};
+    struct sigaction hang_up{};
     sigaction(SIGHUP, nullptr, &hang_up);
     const bool attached = hang_up.sa_handler != SIG_IGN && has_terminal();
     pthread_sigmask(SIG_BLOCK, &signals_, nullptr);

@@ -21,7 +21,7 @@ namespace {
 struct FatalSignal {
     int number;
     std::string_view name;
-    struct sigaction previous {};
+    struct sigaction previous{};
 };
 std::array<FatalSignal, 5> fatal_signals{{{SIGSEGV, "SIGSEGV"},
                                           {SIGBUS, "SIGBUS"},
@@ -152,7 +152,7 @@ void note_loaded_library(const std::string& path, const void* symbol) {
 
 void report_plugin_crashes() {
     library_on_stack(); // the first backtrace() loads a library
-    struct sigaction action {};
+    struct sigaction action{};
     action.sa_sigaction = on_fatal_signal;
     action.sa_flags = SA_SIGINFO | SA_ONSTACK;
     for (FatalSignal& signal : fatal_signals) {

@@ -109,7 +109,7 @@ Result<const void*> map_entry(const std::string& path, Descriptor& file,
 
 /// Whether a size-prefixed struct of `size` bytes is long enough to contain the field.
 template <class Struct, class Field>
-bool has_field(std::uint32_t size, Field Struct::*field) {
+bool has_field(std::uint32_t size, Field Struct::* field) {
     const Struct probe{};
     const auto* end = reinterpret_cast<const char*>(&(probe.*field)) + sizeof(Field);
     return size >= static_cast<std::size_t>(end - reinterpret_cast<const char*>(&probe));
@@ -153,7 +153,7 @@ Result<std::string> find_library(const std::vector<std::string>& folders, const 
     std::string looked;
     for (const std::string& folder : folders) {
         std::string candidate = folder + "/" + path;
-        struct stat status {};
+        struct stat status{};
         if (::stat(candidate.c_str(), &status) == 0) {
             return candidate;
         }
@@ -188,7 +188,7 @@ Result<std::shared_ptr<const Library>> Library::open(Descriptor file, const std:
     if (const auto judged = judge(*stamp, host); !judged) {
         return refuse(judged.error().code, path, judged.error().message);
     }
-    struct stat status {};
+    struct stat status{};
     if (::fstat(file.get(), &status) != 0) {
         return refuse(Errc::unsupported, path,
                       std::string("cannot be read: ") + std::strerror(errno));
@@ -298,9 +298,7 @@ Result<Table> read_table(const void* factory, const TableRule<Table>& rule) {
 } // namespace
 
 #define QUEEN_REQUIRED(TABLE, NAME)                                                                \
-    {                                                                                              \
-#NAME, [](const TABLE& table) { return table.NAME != nullptr; }                            \
-    }
+    {#NAME, [](const TABLE& table) { return table.NAME != nullptr; }}
 #define QUEEN_UP_TO(TABLE, NAME) #NAME, offsetof(TABLE, NAME) + sizeof(TABLE::NAME)
 
 Result<queen_candidates> read_candidates_table(const void* factory) {

@@ -213,7 +213,7 @@ const HostBuild& this_build() {
 }
 
 Result<Stamp> read_stamp(int descriptor) {
-    struct stat status {};
+    struct stat status{};
     if (::fstat(descriptor, &status) != 0) {
         return reject_file(std::string("cannot be read: ") + std::strerror(errno));
     }

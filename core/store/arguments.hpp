@@ -89,8 +89,7 @@ QUEEN_SQL_TYPE(OffsetRanges, kInt8Multirange);
 #undef QUEEN_SQL_TYPE
 
 template <class T>
-concept Scalar = kSqlType<T>
-.scalar != 0;
+concept Scalar = kSqlType<T>.scalar != 0;
 
 template <class T>
 inline constexpr bool kIsOptional = false;
@@ -182,8 +181,7 @@ void add_arrays(Parameters& to, const Range& elements, Select select) {
                      return std::get<I>(fields_of(select(element)));
                  }),
              ...);
-        }
-        (std::make_index_sequence<std::tuple_size_v<Fields>>());
+        }(std::make_index_sequence<std::tuple_size_v<Fields>>());
     }
 }
 

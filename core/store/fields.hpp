@@ -11,9 +11,7 @@
 namespace queen::store {
 
 template <class T>
-concept SqlRow = requires {
-    T::kSqlName;
-};
+concept SqlRow = requires { T::kSqlName; };
 
 namespace detail {
 
@@ -24,9 +22,7 @@ struct AnyField {
 
 template <class T, std::size_t... I>
 constexpr bool takes_fields(std::index_sequence<I...>) {
-    return requires {
-        T{(static_cast<void>(I), AnyField{})...};
-    };
+    return requires { T{(static_cast<void>(I), AnyField{})...}; };
 }
 
 template <class T, std::size_t N = 24>

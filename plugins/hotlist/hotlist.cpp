@@ -349,9 +349,7 @@ bool HotList::reseed_page(const Scope& scope, plugin::Ticket ticket,
     std::vector<Interner::Index> indices(rows.size());
     found.queue->names.intern(
         rows.size(),
-        [&](std::size_t i) {
-            return Interner::Named{rows[i].partition, rows[i].partition_id};
-        },
+        [&](std::size_t i) { return Interner::Named{rows[i].partition, rows[i].partition_id}; },
         indices.data());
     const std::size_t made_ready = ring->reseed(indices, now, impl_->rules_of(*ring->queue(), now));
     impl_->counters.reseed_rows.add(made_ready);

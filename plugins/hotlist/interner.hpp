@@ -100,12 +100,7 @@ public:
     }
     Index intern(std::string_view name, const Uuid& id) {
         Index index = kNone;
-        intern(
-            1,
-            [&](std::size_t) {
-                return Named{name, id};
-            },
-            &index);
+        intern(1, [&](std::size_t) { return Named{name, id}; }, &index);
         return index;
     }
 

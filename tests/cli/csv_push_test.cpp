@@ -1,5 +1,5 @@
-#include "command_line.hpp"
 #include "cli/json_text.hpp"
+#include "command_line.hpp"
 #include "scripted_server.hpp"
 
 #include <gmock/gmock.h>

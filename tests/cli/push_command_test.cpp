@@ -1,6 +1,6 @@
 #include "base/json/json.hpp"
-#include "command_line.hpp"
 #include "cli/json_text.hpp"
+#include "command_line.hpp"
 #include "scripted_server.hpp"
 
 #include <gmock/gmock.h>

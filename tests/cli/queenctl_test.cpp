@@ -1,6 +1,6 @@
-#include "command_line.hpp"
 #include "cli/help.hpp"
 #include "cli/queenctl.hpp"
+#include "command_line.hpp"
 
 #include <gmock/gmock.h>
 

@@ -55,7 +55,7 @@ protected:
                   return cluster().park(at, queue(), as_group(at) + more, partition);
               }) {}
         template <class Park>
-        requires std::is_invocable_r_v<HttpClient, Park, std::size_t>
+            requires std::is_invocable_r_v<HttpClient, Park, std::size_t>
         explicit Parked(const Park& park)
             : causes_{Cause(cluster(), kB), Cause(cluster(), kC)}, pops_{park(kB), park(kC)} {}
 

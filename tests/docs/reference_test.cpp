@@ -97,7 +97,8 @@ TEST(ManualReference, LinksResolve) {
 }
 
 TEST(ManualReference, SourcePathsExist) {
-    const std::string quoted_path = R"(`((?:bench|cli|compare|config|core|harness|plugins|sdk|sql|tests|tools)/[\w./-]+)`)";
+    const std::string quoted_path =
+        R"(`((?:bench|cli|compare|config|core|harness|plugins|sdk|sql|tests|tools)/[\w./-]+)`)";
     for (const auto& [path, page] : pages()) {
         for (const Match& file : matches(page, quoted_path)) {
             EXPECT_TRUE(fs::exists(fs::path(source_path()) / file[1])) << path << ": " << file[1];

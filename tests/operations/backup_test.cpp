@@ -1,9 +1,9 @@
+#include "cli/command_line.hpp"
+#include "cli/operations/pg_tools.hpp"
 #include "harness/api.hpp"
 #include "harness/broker_process.hpp"
 #include "harness/sql_session.hpp"
-#include "cli/operations/pg_tools.hpp"
 #include "support/postgres.hpp"
-#include "cli/command_line.hpp"
 
 #include <gmock/gmock.h>
 

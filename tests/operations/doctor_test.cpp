@@ -1,7 +1,7 @@
-#include "harness/sql_session.hpp"
-#include "cli/operations/checks.hpp"
-#include "support/postgres.hpp"
 #include "cli/command_line.hpp"
+#include "cli/operations/checks.hpp"
+#include "harness/sql_session.hpp"
+#include "support/postgres.hpp"
 
 #include <gmock/gmock.h>
 

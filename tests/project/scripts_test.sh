@@ -106,10 +106,10 @@ optional() {
 }
 optional "" postgresql-17-plpgsql-check
 check "an optional package is installed when it is on offer" grep -q 'plpgsql-check$' "$scratch/apt"
-optional "" clang-format-14
-check "otherwise its check is skipped by name" grep -q 'skipped the_test, .* clang-format-14' "$scratch/out"
-optional true clang-format-14
-check "CI skips nothing" grep -q 'install .* clang-format-14$' "$scratch/apt"
+optional "" awscli
+check "otherwise its check is skipped by name" grep -q 'skipped the_test, .* awscli' "$scratch/out"
+optional true awscli
+check "CI skips nothing" grep -q 'install .* awscli$' "$scratch/apt"
 
 require() { bash -c 'source "$1/tools/lib.sh" && require_version Tool 4.4 tool' _ "$root" 2>"$scratch/err"; }
 for version in 4.4.0 4.10.1 26.1; do

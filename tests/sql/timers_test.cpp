@@ -129,9 +129,7 @@ TEST_F(Timers, OneBadOperationRefusesAllOfThem) {
     EXPECT_EQ(apply({{.key = "a"}, {.key = "a", .queue = "r"}}), "scheduled scheduled")
         << "another timer";
     EXPECT_THROW(
-        try {
-            apply_call({good, good}).run(sql);
-        } catch (const SqlError& e) {
+        try { apply_call({good, good}).run(sql); } catch (const SqlError& e) {
             EXPECT_THAT(e.what(), HasSubstr("operation 0: timer \"good\" of queue \"q\" more than "
                                             "once in a call"));
             throw;

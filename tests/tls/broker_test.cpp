@@ -1,8 +1,8 @@
+#include "cli/command_line.hpp"
 #include "harness/broker_process.hpp"
 #include "support/postgres.hpp"
 #include "support/tokens.hpp"
 #include "tls/support.hpp"
-#include "cli/command_line.hpp"
 
 #include <gmock/gmock.h>
 

@@ -41,7 +41,7 @@ bool become(const Account& account) noexcept {
 }
 
 void default_signals() noexcept {
-    struct sigaction standard {};
+    struct sigaction standard{};
     standard.sa_handler = SIG_DFL;
     for (int number = 1; number < NSIG; ++number) {
         sigaction(number, &standard, nullptr); // the two that cannot be set report an error
@@ -108,7 +108,7 @@ Result<Account> database_account() {
     if (geteuid() != 0) {
         return Account{geteuid(), getegid(), {}, false};
     }
-    struct passwd entry {};
+    struct passwd entry{};
     struct passwd* found = nullptr;
     std::array<char, 16'384> buffer{};
     if (getpwnam_r("postgres", &entry, buffer.data(), buffer.size(), &found) != 0 ||
@@ -253,9 +253,7 @@ bool Process::wait(std::chrono::milliseconds time) {
     if (status_) {
         return true;
     }
-    struct pollfd watched {
-        pidfd_.get(), POLLIN, 0
-    };
+    struct pollfd watched{pidfd_.get(), POLLIN, 0};
     if (poll(&watched, 1, static_cast<int>(time.count())) <= 0) {
         return false;
     }

@@ -15,7 +15,7 @@ namespace queen::app {
 namespace {
 
 bool has_name(uid_t uid) {
-    struct passwd entry {};
+    struct passwd entry{};
     struct passwd* found = nullptr;
     std::array<char, 16'384> buffer{};
     return getpwuid_r(uid, &entry, buffer.data(), buffer.size(), &found) == 0 && found != nullptr;
@@ -95,7 +95,7 @@ Result<bool> include_broker_settings(const std::string& cluster, const Account& 
 }
 
 void revoke_group_access(const std::string& directory, const Account& account) {
-    struct stat info {};
+    struct stat info{};
     if (lstat(directory.c_str(), &info) == 0 && S_ISDIR(info.st_mode) &&
         info.st_uid == account.uid && (info.st_mode & S_IWGRP) != 0) {
         chmod(directory.c_str(), 0700); // if this fails, the start reports the wrong permissions

@@ -45,7 +45,7 @@ Result<void> make_directories(const fs::path& path, const Account& account) {
             continue;
         }
         const int error = errno; // why it cannot be made: stat only says that it is not there
-        struct stat info {};
+        struct stat info{};
         if (error != EEXIST && stat(parent.c_str(), &info) != 0) {
             const auto what =
                 path == parent ? path.string() : path.string() + " at " + parent.string();
@@ -69,7 +69,7 @@ std::optional<bool> anyone_works_in(const std::string& cluster, const Account& a
     bool blind = false;
     std::error_code error;
     for (const auto& entry : fs::directory_iterator("/proc", error)) {
-        struct stat info {};
+        struct stat info{};
         if (!parse_int(entry.path().filename().string()) ||
             stat(entry.path().c_str(), &info) != 0 || info.st_uid != account.uid) {
             continue;
@@ -103,7 +103,7 @@ Result<void> check_reachable(const std::string& path, const Account& account) {
 Result<std::string> open_data_directory(const std::string& path, const Account& account) {
     std::error_code error;
     const fs::path wanted = fs::absolute(path, error).lexically_normal();
-    struct stat info {};
+    struct stat info{};
     if (stat(wanted.c_str(), &info) != 0) {
         if (errno != ENOENT) {
             const int number = errno;

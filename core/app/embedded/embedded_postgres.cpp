@@ -46,7 +46,7 @@ Poco::Logger& logger() {
 }
 
 bool out_of_space(const std::string& folder) {
-    struct statvfs info {};
+    struct statvfs info{};
     return statvfs(folder.c_str(), &info) == 0 &&
            static_cast<std::uintmax_t>(info.f_bavail) * info.f_frsize < kHardlyAnySpace;
 }
@@ -497,9 +497,7 @@ void EmbeddedPostgres::stop_supervision() {
 
 /// @return true when supervision shall end
 bool EmbeddedPostgres::pause(std::chrono::milliseconds time) const {
-    struct pollfd wake {
-        wake_.get(), POLLIN, 0
-    };
+    struct pollfd wake{wake_.get(), POLLIN, 0};
     return poll(&wake, 1, static_cast<int>(time.count())) > 0;
 }
 

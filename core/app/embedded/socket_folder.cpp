@@ -53,7 +53,7 @@ Result<void> open_socket_folder(const std::string& folder, const Account& accoun
     if (errno != EEXIST) {
         return fail(system_error("cannot create socket directory", folder, errno));
     }
-    struct stat info {};
+    struct stat info{};
     if (lstat(folder.c_str(), &info) != 0 || !S_ISDIR(info.st_mode) || info.st_uid != account.uid ||
         (info.st_mode & 077U) != 0) {
         return fail(Errc::conflict, "socket directory " + folder +

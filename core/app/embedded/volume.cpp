@@ -45,7 +45,7 @@ std::int64_t size_of_files(const fs::path& directory) {
     std::int64_t bytes = 0;
     std::error_code error;
     for (fs::directory_iterator it(directory, error), end; it != end; it.increment(error)) {
-        struct stat status {};
+        struct stat status{};
         if (lstat(it->path().c_str(), &status) == 0) {
             bytes += S_ISDIR(status.st_mode) ? size_of_files(it->path()) : status.st_blocks * 512;
         }
@@ -107,7 +107,7 @@ std::int64_t Volume::room() const {
 }
 
 std::int64_t Volume::available() const {
-    struct statvfs info {};
+    struct statvfs info{};
     if (statvfs(cluster_.c_str(), &info) != 0 || info.f_blocks == 0 || info.f_frsize == 0) {
         return kUnlimited;
     }
@@ -116,7 +116,7 @@ std::int64_t Volume::available() const {
 }
 
 std::int64_t Volume::ballast_bytes() const {
-    struct stat status {};
+    struct stat status{};
     return stat(ballast_.c_str(), &status) == 0 ? status.st_size : 0;
 }
 
@@ -131,11 +131,11 @@ std::int64_t Volume::wal_bytes() const {
 bool Volume::contains(const std::string& path) const {
     std::error_code ignored;
     fs::path existing = fs::absolute(path, ignored);
-    struct stat other {};
+    struct stat other{};
     while (stat(existing.c_str(), &other) != 0 && existing.has_relative_path()) {
         existing = existing.parent_path();
     }
-    struct stat own {};
+    struct stat own{};
     return stat(cluster_.c_str(), &own) == 0 && own.st_dev == other.st_dev;
 }
 

@@ -140,7 +140,7 @@ Result<std::string> decode_secret(std::string_view bytes) {
 
 Result<Descriptor> open_input(const std::string& path) {
     Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-    struct stat status {};
+    struct stat status{};
     if (!file || ::fstat(file.get(), &status) != 0) {
         return unreadable(std::generic_category().message(errno));
     }

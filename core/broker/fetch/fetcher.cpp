@@ -126,9 +126,8 @@ struct Fetcher::Progress {
 
 Fetcher::Fetcher(Database& database, Parking& parking, Workers& workers, Ticker& ticker,
                  const Clock& clock, Options options)
-    : database_(database), clock_(clock), options_(options),
-      burst_(workers, ticker, clock), long_poll_{parking, workers, burst_,
-                                                 ticker,  clock,   options.max_parked},
+    : database_(database), clock_(clock), options_(options), burst_(workers, ticker, clock),
+      long_poll_{parking, workers, burst_, ticker, clock, options.max_parked},
       bounds_(std::make_unique<BoundsReads>(
           workers, clock,
           BoundsReads::Options{

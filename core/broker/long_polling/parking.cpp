@@ -565,8 +565,7 @@ std::vector<std::pair<std::string, std::uint64_t>> Parking::parked_by_gate() con
                 out.emplace_back(key, entry.second->parked);
             }
         };
-        visit_in_slices(
-            shard->mutex, shard->gates, [&] { out.resize(before); }, visit);
+        visit_in_slices(shard->mutex, shard->gates, [&] { out.resize(before); }, visit);
     }
     return out;
 }

@@ -45,7 +45,7 @@ std::optional<ReplayKey> read_replay_cursor(std::string_view text);
 
 /// One field of an optional key, as the argument of a statement.
 template <class Key, class Field>
-std::optional<Field> field_of(const std::optional<Key>& key, Field Key::*field) {
+std::optional<Field> field_of(const std::optional<Key>& key, Field Key::* field) {
     return key ? std::optional((*key).*field) : std::nullopt;
 }
 

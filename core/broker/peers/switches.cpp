@@ -19,7 +19,7 @@ const Query<void(Text key, bool enabled)> kStore{
     "set_switch", "select queen.set_switch_v1($1, $2)" QUEEN_REPLICATED};
 
 struct Switch {
-    bool SwitchStates::*state;
+    bool SwitchStates::* state;
     std::string_view database_key, hint_subject, log_name;
 };
 

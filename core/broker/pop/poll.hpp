@@ -22,8 +22,8 @@ Polled poll_while_paused(PopState& pop);
 class Poll {
 public:
     explicit Poll(PopState& state)
-        : pop(state), context(state.context),
-          request(state.request), size{request.batch, request.partitions} {}
+        : pop(state), context(state.context), request(state.request),
+          size{request.batch, request.partitions} {}
 
     /// Chooses the batch size, if the client left that to the broker.
     void choose_size(const std::optional<plugin::Readiness>& ready, bool conflates);

@@ -324,7 +324,7 @@ Task<Result<Retention::Progress>> Retention::step(WorkList list, const Due& due)
 
 /// Counts a step, and adds the rows that it deleted to `total`.
 template <class Row>
-Task<Result<Row>> Retention::counted(Task<Result<Row>> statement, std::int64_t Stats::*total) {
+Task<Result<Row>> Retention::counted(Task<Result<Row>> statement, std::int64_t Stats::* total) {
     auto row = co_await statement;
     const std::lock_guard lock(mutex_);
     ++(row ? stats_.steps : stats_.failed_steps);

@@ -82,7 +82,7 @@ private:
     Task<Result<void>> delete_unused_partitions(const TaskLease& lease);
     Task<Result<void>> delete_history(const TaskLease& lease);
     template <class Row>
-    Task<Result<Row>> counted(Task<Result<Row>> statement, std::int64_t Stats::*total);
+    Task<Result<Row>> counted(Task<Result<Row>> statement, std::int64_t Stats::* total);
 
     store::Database& database_;
     const Clock& clock_;

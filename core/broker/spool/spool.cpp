@@ -410,7 +410,7 @@ void Spool::record_replay(const std::optional<std::string>& error) {
 }
 
 /// Logs only the first error of a series.
-void Spool::set_error(bool SpoolStatus::*field, const char* action, const std::string& error) {
+void Spool::set_error(bool SpoolStatus::* field, const char* action, const std::string& error) {
     std::unique_lock lock(mutex_);
     const bool first = !std::exchange(status_.*field, !error.empty());
     lock.unlock();

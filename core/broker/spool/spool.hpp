@@ -104,7 +104,7 @@ private:
     Result<void> load_file();
     Result<void> remove_file();
     void record_replay(const std::optional<std::string>& error);
-    void set_error(bool SpoolStatus::*field, const char* action, const std::string& error);
+    void set_error(bool SpoolStatus::* field, const char* action, const std::string& error);
 
     const Dependencies with_;
     const Options options_;

@@ -17,7 +17,7 @@ constexpr std::size_t kMaxExpressionBytes = 512;
 constexpr std::size_t kMaxZoneBytes = 64;
 
 struct Field {
-    std::uint64_t Cron::*bits;
+    std::uint64_t Cron::* bits;
     std::string_view label;
     std::int64_t min, max;
     std::string_view names{}; ///< of the values from `min`, four characters apart

@@ -46,8 +46,8 @@ void count(metrics::TransactionCounters& counters, Verdict verdict) {
 class Transactions::Operation {
 public:
     Operation(Transactions& owner, TransactionRequest& request)
-        : owner_(owner), parts_(owner.parts_),
-          request_(request), prepared_{request, lay_out(request.pushes, owner.ids_)} {
+        : owner_(owner), parts_(owner.parts_), request_(request),
+          prepared_{request, lay_out(request.pushes, owner.ids_)} {
         for (PushItem& item : request.pushes) {
             item.producer_sub = request.producer_sub;
         }

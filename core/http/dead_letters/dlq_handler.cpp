@@ -2,12 +2,12 @@
 #include "base/text/text.hpp"
 #include "broker/dead_letters/bulk.hpp"
 #include "http/messages/browsing.hpp"
-#include "http/routing/rejection.hpp"
-#include "http/parsing/selection_reader.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
+#include "http/parsing/selection_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/queue_checks.hpp"
+#include "http/routing/rejection.hpp"
 
 namespace queen::http {
 namespace {

@@ -2,11 +2,11 @@
 #include "base/text/text.hpp"
 #include "broker/groups/groups.hpp"
 #include "http/groups/groups_reader.hpp"
-#include "http/routing/rejection.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/parsing/request_names.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
+#include "http/routing/rejection.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>

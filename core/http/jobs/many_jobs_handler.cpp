@@ -2,8 +2,8 @@
 #include "base/text/text.hpp"
 #include "broker/jobs/all_jobs.hpp"
 #include "broker/jobs/many_jobs.hpp"
-#include "http/parsing/selection_reader.hpp"
 #include "http/parsing/page_reader.hpp"
+#include "http/parsing/selection_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 

@@ -1,6 +1,6 @@
 // The logs and values of tracked jobs.
-#include "http/jobs/output_reader.hpp"
 #include "http/jobs/job_reader.hpp"
+#include "http/jobs/output_reader.hpp"
 #include "http/parsing/page_reader.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/routing/queue_checks.hpp"

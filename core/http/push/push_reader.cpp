@@ -2,8 +2,8 @@
 
 #include "base/text/text.hpp"
 #include "http/jobs/job_options.hpp"
-#include "http/parsing/message_headers.hpp"
 #include "http/parsing/body_events.hpp"
+#include "http/parsing/message_headers.hpp"
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"
 

@@ -42,8 +42,7 @@ bool owned_by_front(std::string_view name) noexcept {
 
 std::string harmless(std::string_view value) {
     std::string text(value);
-    std::replace_if(
-        text.begin(), text.end(), [](char byte) { return !text_byte(byte); }, ' ');
+    std::replace_if(text.begin(), text.end(), [](char byte) { return !text_byte(byte); }, ' ');
     return text;
 }
 

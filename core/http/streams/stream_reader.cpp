@@ -2,9 +2,9 @@
 
 #include "base/text/text.hpp"
 #include "http/ack/ack_fields.hpp"
-#include "http/push/push_reader.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_names.hpp"
+#include "http/push/push_reader.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>

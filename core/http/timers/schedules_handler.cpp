@@ -1,12 +1,12 @@
 // Schedules: the recurring timers that applications declare and operators control.
 #include "broker/timers/owners.hpp"
-#include "http/queues/configure_reader.hpp"
-#include "http/timers/timer_reader.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/page_reader.hpp"
+#include "http/queues/configure_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/routing/queue_checks.hpp"
+#include "http/timers/timer_reader.hpp"
 
 #include <Poco/RegularExpression.h>
 

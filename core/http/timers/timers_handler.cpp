@@ -2,11 +2,11 @@
 #include "broker/push/encryption.hpp"
 #include "broker/timers/owners.hpp"
 #include "http/jobs/job_reader.hpp"
-#include "http/timers/timer_reader.hpp"
-#include "http/timers/timer_writer.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/routing/queue_checks.hpp"
+#include "http/timers/timer_reader.hpp"
+#include "http/timers/timer_writer.hpp"
 #include "model/headers.hpp"
 
 #include <algorithm>

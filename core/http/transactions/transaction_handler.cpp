@@ -3,14 +3,14 @@
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timers.hpp"
 #include "broker/transactions/transaction.hpp"
+#include "http/jobs/job_reader.hpp"
 #include "http/kv/kv_reader.hpp"
 #include "http/kv/kv_writer.hpp"
-#include "http/jobs/job_reader.hpp"
-#include "http/timers/timer_writer.hpp"
-#include "http/transactions/transaction_reader.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/routing/queue_checks.hpp"
+#include "http/timers/timer_writer.hpp"
+#include "http/transactions/transaction_reader.hpp"
 
 #include <algorithm>
 

@@ -4,8 +4,8 @@
 #include "http/ack/ack_fields.hpp"
 #include "http/jobs/job_options.hpp"
 #include "http/parsing/message_headers.hpp"
-#include "http/transactions/position_reader.hpp"
 #include "http/parsing/request_names.hpp"
+#include "http/transactions/position_reader.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>

@@ -4,8 +4,8 @@
 #include "broker/produce/delayed_push.hpp"
 #include "http/ack/ack_fields.hpp"
 #include "http/jobs/job_options.hpp"
-#include "http/parsing/message_headers.hpp"
 #include "http/parsing/body_object.hpp"
+#include "http/parsing/message_headers.hpp"
 #include "http/parsing/request_names.hpp"
 #include "model/names.hpp"
 

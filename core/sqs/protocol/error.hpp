@@ -18,7 +18,7 @@ struct ErrorType {
 
 #define QUEEN_SQS_ERROR(name, ...)                                                                 \
     inline constexpr ErrorType k##name {                                                           \
-#name, __VA_ARGS__                                                                         \
+        #name, __VA_ARGS__                                                                         \
     }
 #define QUEEN_SQS_PREFIXED_ERROR(name, status)                                                     \
     QUEEN_SQS_ERROR(name, "AWS.SimpleQueueService." #name, status)

@@ -47,9 +47,7 @@ TEST_F(GuardTest, AnAnswerIsHandedOnAndNonZeroIsAFault) {
     EXPECT_EQ(guard_.counts().total(), 0u);
     EXPECT_EQ(guard_.run(Call::take, [] { return 5; }), 5);
     EXPECT_EQ(guard_.counts()[Fault::error_return], 1u);
-    EXPECT_EQ(guard_.run(
-                  Call::reseed_page, [] { return 2; }, 2),
-              2);
+    EXPECT_EQ(guard_.run(Call::reseed_page, [] { return 2; }, 2), 2);
     EXPECT_EQ(guard_.counts()[Fault::error_return], 1u) << "said to be fine";
 }
 

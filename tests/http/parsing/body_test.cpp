@@ -1,6 +1,6 @@
-#include "http/queues/configure_reader.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/request_check.hpp"
+#include "http/queues/configure_reader.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -112,7 +112,7 @@ void expect_everywhere(const std::string& name, const Verdict& expected) {
 TEST(Names, OddNamesAreTakenByteForByteOnEveryRoute) {
     for (const std::string name :
          {"a b",  "a+b",  "a%b",  "a/b",       "ü",      "a&b",       "a\"b",         "a\\b",
-          "é",    "日本", "😀",    "'",         "<x>",    "a?b#c=d;e", "%2F",          "...",
+          "é",    "日本", "😀",   "'",         "<x>",    "a?b#c=d;e", "%2F",          "...",
           "../x", " ",    "null", "undefined", "Orders", "orders",    "x:y@z!$&'()*,"}) {
         expect_everywhere(name, {0, name});
     }

@@ -139,11 +139,7 @@ TEST(Interner, ABatchThatRepeatsANameGetsOneNumberForIt) {
     const std::vector<std::string> names{"a", "b", "a", "c", "b"};
     std::vector<Interner::Index> indices(names.size());
     interner.intern(
-        names.size(),
-        [&](std::size_t i) {
-            return Interner::Named{names[i], {}};
-        },
-        indices.data());
+        names.size(), [&](std::size_t i) { return Interner::Named{names[i], {}}; }, indices.data());
     EXPECT_EQ(indices, (std::vector<Interner::Index>{0, 1, 0, 2, 1}));
 }
 

@@ -48,18 +48,16 @@ TEST(Wire, EveryCutOfAStreamGivesTheSameFrames) {
     for (std::size_t first = 1; first < stream.size(); ++first) {
         State end{};
         bool once = true;
-        const auto got = cut(
-            stream, [&] { return std::exchange(once, false) ? first : stream.size(); }, end);
+        const auto got =
+            cut(stream, [&] { return std::exchange(once, false) ? first : stream.size(); }, end);
         EXPECT_EQ(got, whole) << first;
         EXPECT_EQ(end, State::more);
     }
     State end{};
-    EXPECT_EQ(cut(
-                  stream, [] { return std::size_t{1}; }, end),
-              whole);
+    EXPECT_EQ(cut(stream, [] { return std::size_t{1}; }, end), whole);
     for (std::size_t size = 0; size < stream.size(); ++size) { // cut short: never a frame too many
-        const auto got = cut(
-            std::string_view(stream).substr(0, size), [] { return std::size_t{7}; }, end);
+        const auto got =
+            cut(std::string_view(stream).substr(0, size), [] { return std::size_t{7}; }, end);
         EXPECT_LE(got.size(), whole.size());
         EXPECT_EQ(end, State::more);
     }
@@ -95,8 +93,7 @@ TEST(Wire, RandomBytesNeverReadBeyondTheirEnd) {
         }
         State end{};
         std::size_t total = 0;
-        for (const std::string& frame : cut(
-                 bytes, [&] { return 1 + random() % 9; }, end)) {
+        for (const std::string& frame : cut(bytes, [&] { return 1 + random() % 9; }, end)) {
             total += 4 + frame.size();
         }
         EXPECT_LE(total, bytes.size());

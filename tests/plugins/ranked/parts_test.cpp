@@ -94,8 +94,7 @@ TEST(Turns, TheLeastServedShareIsNextAndTheOldestKeyBecomesOverdue) {
     RankedEntry old{.name = "old", .ready = ReadyTime(kBegin)};
     RankedEntry recent{.name = "recent", .ready = ReadyTime(kBegin + 1s)};
     for (RankedEntry* entry : {&old, &recent}) {
-        turns.join(
-            *entry, {entry->name}, [] { return ShareLimits(); }, kBegin);
+        turns.join(*entry, {entry->name}, [] { return ShareLimits(); }, kBegin);
         turns.insert(*entry);
     }
     turns.serve(old, 0, 1);

@@ -35,7 +35,7 @@ TEST_F(DataDirectoryTest, IsMadeWithItsParents) {
     const auto opened = open_data_directory(path("a/b/c"), account_);
     ASSERT_TRUE(opened) << opened.error().message;
     EXPECT_TRUE(std::filesystem::is_directory(path("a/b/c")));
-    struct stat info {};
+    struct stat info{};
     ASSERT_EQ(stat(path("a/b/c").c_str(), &info), 0);
     EXPECT_EQ(info.st_mode & 066U, 0U) << "nobody else reads or writes it";
 }
@@ -62,7 +62,7 @@ TEST_F(DataDirectoryTest, AFileIsNoDirectory) {
 // Nobody, not even root, makes a directory there; that none is there is not the reason.
 TEST_F(DataDirectoryTest, OneThatCannotBeMadeSaysWhy) {
     // File systems of the kernel, where not even root makes a directory; one of them is mounted.
-    struct statfs info {};
+    struct statfs info{};
     const bool sys = statfs("/sys", &info) == 0 && info.f_type == SYSFS_MAGIC;
     const std::string wanted = sys ? "/sys/queen" : "/dev/pts/queen";
     const auto opened = open_data_directory(wanted, account_);
@@ -92,7 +92,7 @@ TEST_F(DataDirectoryTest, AFileIsReplacedAsAWholeAndKeptPrivate) {
     std::ostringstream text;
     text << std::ifstream(path("conf")).rdbuf();
     EXPECT_EQ(text.str(), "new");
-    struct stat info {};
+    struct stat info{};
     ASSERT_EQ(stat(path("conf").c_str(), &info), 0);
     EXPECT_EQ(info.st_uid, account_.uid);
     EXPECT_EQ(info.st_mode & 0777U, 0600U);

@@ -55,7 +55,7 @@ TEST_F(EmbeddedPostgresTest, NobodyElseCanConnect) {
     EXPECT_EQ(query(server->conninfo(), "SHOW listen_addresses"), "");
     const std::string folder =
         query(server->conninfo(), "SHOW unix_socket_directories"); // quoted when it was set quoted
-    struct stat info {};
+    struct stat info{};
     ASSERT_EQ(stat((data() + "/run").c_str(), &info), 0) << folder;
     EXPECT_EQ(info.st_mode & 0777U, 0700U);
     ASSERT_EQ(stat((data() + "/postgres").c_str(), &info), 0);
@@ -231,7 +231,7 @@ TEST_F(EmbeddedPostgresTest, ALongPathPutsTheSocketIntoAPrivateFolderElsewhere) 
         EXPECT_EQ(query(server->conninfo(), "SELECT 1"), "1");
         const std::string conninfo = server->conninfo();
         folder = conninfo.substr(6, conninfo.find('\'', 6) - 6);
-        struct stat info {};
+        struct stat info{};
         ASSERT_EQ(stat(folder.c_str(), &info), 0) << conninfo;
         EXPECT_EQ(info.st_mode & 0777U, 0700U);
         EXPECT_FALSE(folder.starts_with(deep));
@@ -274,7 +274,9 @@ TEST_F(EmbeddedPostgresTest, AReusedProcessNumberInTheLockFileIsNoServer) {
 }
 
 TEST_F(EmbeddedPostgresTest, TheOperatorsSettingsWinOverOurs) {
-    { ASSERT_NE(start(options()), nullptr); }
+    {
+        ASSERT_NE(start(options()), nullptr);
+    }
     std::ofstream(data() + "/postgres/local.conf") << "work_mem = '7MB'\njit = on\n";
     const auto server = start(options());
     ASSERT_NE(server, nullptr);

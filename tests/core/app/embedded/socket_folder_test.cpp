@@ -40,7 +40,7 @@ TEST_F(SocketFolderTest, ElsewhereItsNameIsTheDataDirectorysOwn) {
 
 TEST_F(SocketFolderTest, IsMadePrivateAndTakenAgain) {
     ASSERT_TRUE(open_socket_folder(path("run"), account_));
-    struct stat info {};
+    struct stat info{};
     ASSERT_EQ(stat(path("run").c_str(), &info), 0);
     EXPECT_EQ(info.st_mode & 0777U, 0700U);
     EXPECT_EQ(info.st_uid, account_.uid);

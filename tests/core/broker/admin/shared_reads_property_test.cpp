@@ -30,9 +30,8 @@ struct World {
 
     void call(const std::string& key) {
         ++calls;
-        auto read = suspend<Report>([this, key](const Resume<Report>& resume) {
-            running.push_back({key, calls, resume});
-        });
+        auto read = suspend<Report>(
+            [this, key](const Resume<Report>& resume) { running.push_back({key, calls, resume}); });
         callers.push_back({clock.now() + kWait, test::Started(reads.share(key, std::move(read)))});
     }
 

@@ -47,20 +47,17 @@ std::ostream& operator<<(std::ostream& out, const Step& step) {
 
 /// Asks rather often, opens and closes seldom.
 rc::Gen<Step> any_step() {
-    return rc::gen::apply(
-        [](int kind, std::uint8_t pick) {
-            return Step{kind, pick};
-        },
-        rc::gen::weightedElement<int>({{2, Step::open},
-                                       {6, Step::ask},
-                                       {8, Step::work},
-                                       {4, Step::more},
-                                       {4, Step::last},
-                                       {2, Step::failed},
-                                       {1, Step::at_once},
-                                       {2, Step::pass},
-                                       {1, Step::close}}),
-        rc::gen::arbitrary<std::uint8_t>());
+    return rc::gen::apply([](int kind, std::uint8_t pick) { return Step{kind, pick}; },
+                          rc::gen::weightedElement<int>({{2, Step::open},
+                                                         {6, Step::ask},
+                                                         {8, Step::work},
+                                                         {4, Step::more},
+                                                         {4, Step::last},
+                                                         {2, Step::failed},
+                                                         {1, Step::at_once},
+                                                         {2, Step::pass},
+                                                         {1, Step::close}}),
+                          rc::gen::arbitrary<std::uint8_t>());
 }
 
 /// What is true of one walk, kept beside the code under test.

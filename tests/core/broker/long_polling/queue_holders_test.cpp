@@ -50,8 +50,7 @@ TEST(QueueHolders, WhoeverIsThereThroughoutIsVisitedOnceThoughTheMapGrows) {
 TEST(QueueHolders, AnEmptyMapHasNobody) {
     std::mutex mutex;
     const std::unordered_map<int, int> map;
-    visit_in_slices(
-        mutex, map, [] {}, [](const auto&) { FAIL(); });
+    visit_in_slices(mutex, map, [] {}, [](const auto&) { FAIL(); });
 }
 
 } // namespace

@@ -46,12 +46,11 @@ public:
     using Entry = RankedEntry;
 
     OfferBuilder(RankedState& state, const Take& take, SteadyTime now)
-        : state_(state), shares_(state.turns.shares()), take_(take),
-          now_(now), offers_{.list = {},
-                             .consumer = std::string(take.consumer),
-                             .counted =
-                                 take.unordered &&
-                                 (state.keyed || state.policy.ranking().evens_running_jobs())},
+        : state_(state), shares_(state.turns.shares()), take_(take), now_(now),
+          offers_{.list = {},
+                  .consumer = std::string(take.consumer),
+                  .counted = take.unordered &&
+                             (state.keyed || state.policy.ranking().evens_running_jobs())},
           choice_(state, take, offers_.counted, now) {}
 
     Offers build() && {
