@@ -43,7 +43,7 @@ struct BatchStats {
 };
 
 Task<std::string> scrape(const BrokerMetrics& local, broker::ClusterMetricsCache& cache) {
-    QUEEN_AWAIT(const auto cluster, cache.get());
+    const auto cluster = co_await cache.get();
     co_return local.prometheus(cluster.get());
 }
 

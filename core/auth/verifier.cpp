@@ -269,8 +269,8 @@ std::expected<Identity, Refusal> Verifier::verify(std::string_view token) const 
 }
 
 Task<> Verifier::await_keys(Workers& workers) const {
-    QUEEN_RUN(suspend([this](const Resume<void>& resume) { published_->after_reload(resume); }));
-    QUEEN_RUN(switch_to(workers));
+    co_await suspend([this](const Resume<void>& resume) { published_->after_reload(resume); });
+    co_await switch_to(workers);
 }
 
 std::expected<Verifier::Header, Refusal> Verifier::read_header(std::string_view part) const {

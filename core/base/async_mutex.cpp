@@ -3,7 +3,7 @@
 namespace queen {
 
 Task<AsyncMutex::Guard> AsyncMutex::lock() {
-    QUEEN_RUN(suspend([this](const Resume<void>& resume) {
+    co_await suspend([this](const Resume<void>& resume) {
         std::unique_lock lock(mutex_);
         if (std::exchange(locked_, true)) {
             waiting_.push_back(resume);
@@ -11,7 +11,7 @@ Task<AsyncMutex::Guard> AsyncMutex::lock() {
             lock.unlock();
             resume();
         }
-    }));
+    });
     co_return Guard(this);
 }
 

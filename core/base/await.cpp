@@ -65,20 +65,20 @@ Task<> switch_to(Workers& workers) {
 
 Task<bool> sleep_until(Ticker& ticker, Workers& workers, SteadyTime when, std::stop_token stop) {
     if (!stop.stop_requested()) {
-        QUEEN_RUN(suspend([&ticker, &workers, when, stop](Resume<void> resume) {
+        co_await suspend([&ticker, &workers, when, stop](Resume<void> resume) {
             Alarm::set(std::make_shared<Alarm>(ticker, workers, std::move(resume)), when, stop);
-        }));
+        });
     }
     co_return !stop.stop_requested();
 }
 
 Task<> when_all(std::vector<Task<>> tasks) {
-    QUEEN_RUN(suspend([&tasks](Resume<void> resume) {
+    co_await suspend([&tasks](Resume<void> resume) {
         const auto join = std::make_shared<Join>(std::move(resume));
         for (auto& task : tasks) {
             spawn(run_joined(join, std::move(task)));
         }
-    }));
+    });
 }
 
 } // namespace queen

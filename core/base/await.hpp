@@ -50,7 +50,7 @@ Task<std::vector<T>> when_all(std::vector<Task<T>> tasks) {
     for (std::size_t i = 0; i < tasks.size(); ++i) {
         storing.push_back(detail::store_in(slots[i], std::move(tasks[i])));
     }
-    QUEEN_RUN(when_all(std::move(storing)));
+    co_await when_all(std::move(storing));
     std::vector<T> results;
     results.reserve(slots.size());
     for (auto& slot : slots) {

@@ -9,12 +9,12 @@ Task<> repeat_until_stopped(Ticker& ticker, Workers& workers, const Clock& clock
     while (!stop.stop_requested()) {
         SteadyTime next;
         try {
-            QUEEN_AWAIT(next, job.round());
+            next = co_await job.round();
         } catch (const std::exception& error) {
             job.report(error.what());
             next = clock.now() + job.pause_after_exception;
         }
-        QUEEN_RUN(sleep_until(ticker, workers, next, stop));
+        co_await sleep_until(ticker, workers, next, stop);
     }
 }
 

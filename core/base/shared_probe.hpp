@@ -54,7 +54,7 @@ private:
             const SteadyTime deadline = clock_.now() + timeout_;
             const Ticker::Id timer =
                 ticker_.at(deadline, [this, call] { report(call, State::overdue, timed_out()); });
-            QUEEN_AWAIT(result, probe_(deadline));
+            result = co_await probe_(deadline);
             ticker_.cancel(timer);
         } catch (const std::exception& exception) {
             result.emplace(fail(Errc::internal, exception.what()));

@@ -1,12 +1,10 @@
 // Coroutines for the engine.
 //
-// A Task starts when it is awaited, and continues on whichever thread resumes it. Three rules keep
+// A Task starts when it is awaited, and continues on whichever thread resumes it. Two rules keep
 // that safe:
 //
-// - Await named values only, because compilers have miscompiled temporaries in a co_await
-//   expression. A temporary Task does not compile; QUEEN_AWAIT and QUEEN_TRY give it a name.
-// - A task outlives the statement that creates it. A reference or view parameter must therefore
-//   refer to a named object of the awaiting caller, never to a temporary.
+// - A reference or view parameter must outlive the task. A temporary does that only if the task is
+//   awaited in the statement that creates it.
 // - A lambda with captures must not be a coroutine. It may return the task of a named function.
 #pragma once
 #include "base/result.hpp"
@@ -123,8 +121,7 @@ public:
 
         Task* task;
     };
-    Awaiter operator co_await() & noexcept { return {{}, this}; }
-    Awaiter operator co_await() && = delete;
+    Awaiter operator co_await() noexcept { return {{}, this}; }
 
 private:
     using Handle = std::coroutine_handle<promise_type>;
@@ -204,7 +201,7 @@ struct Suspension : std::suspend_always {
 
 template <class T>
 struct Ready : std::suspend_never {
-    T await_resume() { return std::move(*value); }
+    std::remove_const_t<T> await_resume() { return std::move(*value); }
 
     T* value;
 };
@@ -227,8 +224,7 @@ namespace detail {
 
 template <class T>
 Task<> report(Task<T> task, std::function<void(T)> done) {
-    T result = co_await task;
-    done(std::move(result));
+    done(co_await task);
 }
 
 } // namespace detail
@@ -239,36 +235,31 @@ void spawn(Task<T> task, std::type_identity_t<std::function<void(T)>> done) {
     spawn(detail::report(std::move(task), std::move(done)));
 }
 
-/// Lets QUEEN_TRY take a Result as well as a task that produces one.
-template <class T>
-detail::Ready<Result<T>> operator co_await(Result<T>& result) noexcept {
+/// These let QUEEN_TRY take a result as well as a task that produces one. A named result is copied.
+template <class T, class E>
+detail::Ready<std::expected<T, E>> operator co_await(std::expected<T, E>&& result) noexcept {
+    return {{}, &result};
+}
+template <class T, class E>
+detail::Ready<const std::expected<T, E>> operator co_await(const std::expected<T, E>& result) {
     return {{}, &result};
 }
 
 } // namespace queen
 
 #define QUEEN_JOIN_TOKENS(a, b) a##b
-#define QUEEN_NAME(prefix, id) QUEEN_JOIN_TOKENS(prefix, id)
-#define QUEEN_AWAIT_AS(id, target, ...)                                                            \
-    auto QUEEN_NAME(awaited_, id) = (__VA_ARGS__);                                                 \
-    target co_await QUEEN_NAME(awaited_, id)
-#define QUEEN_CHECK_AS(id, ...)                                                                    \
-    QUEEN_AWAIT_AS(id, auto QUEEN_NAME(result_, id) =, __VA_ARGS__);                               \
-    if (!QUEEN_NAME(result_, id))                                                                  \
-    co_return ::queen::fail(std::move(QUEEN_NAME(result_, id).error()))
-#define QUEEN_TRY_AS(id, target, ...)                                                              \
-    QUEEN_CHECK_AS(id, __VA_ARGS__);                                                               \
-    target = std::move(*QUEEN_NAME(result_, id))
+#define QUEEN_RESULT(id) QUEEN_JOIN_TOKENS(result_, id)
+#define QUEEN_CHECK_AS(result, ...)                                                                \
+    auto result = co_await (__VA_ARGS__);                                                          \
+    if (!result)                                                                                   \
+    co_return ::queen::fail(std::move(result.error()))
+#define QUEEN_TRY_AS(result, target, ...)                                                          \
+    QUEEN_CHECK_AS(result, __VA_ARGS__);                                                           \
+    target = std::move(*result)
 
 // Each of these is several statements. `target` is a declaration or an existing variable.
 
-/// Awaits a task and assigns what it produces: `QUEEN_AWAIT(auto result, read(id));`
-#define QUEEN_AWAIT(target, ...) QUEEN_AWAIT_AS(__COUNTER__, target =, __VA_ARGS__)
-/// Awaits a task and discards what it produces.
-#define QUEEN_RUN(...) QUEEN_AWAIT_AS(__COUNTER__, (void), __VA_ARGS__)
-/// Awaits a task and returns what it produces from the coroutine.
-#define QUEEN_RETURN(...) QUEEN_AWAIT_AS(__COUNTER__, co_return, __VA_ARGS__)
 /// Takes a Result, or awaits one. Assigns its value, or returns its error from the coroutine.
-#define QUEEN_TRY(target, ...) QUEEN_TRY_AS(__COUNTER__, target, __VA_ARGS__)
+#define QUEEN_TRY(target, ...) QUEEN_TRY_AS(QUEEN_RESULT(__COUNTER__), target, __VA_ARGS__)
 /// Like QUEEN_TRY, without a value.
-#define QUEEN_CHECK(...) QUEEN_CHECK_AS(__COUNTER__, __VA_ARGS__)
+#define QUEEN_CHECK(...) QUEEN_CHECK_AS(QUEEN_RESULT(__COUNTER__), __VA_ARGS__)

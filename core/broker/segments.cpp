@@ -49,7 +49,7 @@ Segments::~Segments() = default;
 
 Task<Result<std::optional<StoredSegment>>> Segments::at(Uuid partition_id, Offset offset) {
     const Position position{partition_id, offset};
-    QUEEN_RETURN(reads_->submit(position, clock_.now() + wait_));
+    co_return co_await reads_->submit(position, clock_.now() + wait_);
 }
 
 } // namespace queen::broker

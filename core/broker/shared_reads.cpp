@@ -11,7 +11,7 @@ std::string SharedReads::key(std::initializer_list<std::string_view> parts) {
 }
 
 Task<Report> SharedReads::share(std::string key, Task<Report> read) {
-    QUEEN_RETURN(suspend<Report>([&, this](Resume<Report> resume) {
+    co_return co_await suspend<Report>([&, this](Resume<Report> resume) {
         {
             const std::lock_guard lock(mutex_);
             Entry& entry = entries_[key];
@@ -21,7 +21,7 @@ Task<Report> SharedReads::share(std::string key, Task<Report> read) {
             entry.waiting.push_back({clock_.now() + wait_, &read, std::move(resume)});
         }
         start_runs();
-    }));
+    });
 }
 
 void SharedReads::start_runs() {
@@ -56,7 +56,7 @@ void SharedReads::start_runs() {
 Task<> SharedReads::run(std::string key, std::vector<Caller> callers) {
     Report report = fail(Errc::internal, "internal error; see the broker's log");
     try {
-        QUEEN_AWAIT(report, std::move(*callers.back().read));
+        report = co_await std::move(*callers.back().read);
     } catch (const std::exception& thrown) { // the turn must pass on in any case
         report.error().message = thrown.what();
     }

@@ -44,7 +44,7 @@ Task<> WorkProbe::run(Nanoseconds interval, std::stop_token stop) {
 
 Task<SteadyTime> WorkProbe::run_round(Nanoseconds interval) {
     const SteadyTime start = clock_.now();
-    QUEEN_AWAIT(auto found, database_.run(kFindWork().owned_by("probe")));
+    auto found = co_await database_.run(kFindWork().owned_by("probe"));
     publish(found ? std::optional(std::move(found->subjects)) : std::nullopt);
     co_return start + interval;
 }
@@ -54,7 +54,7 @@ Task<> WorkProbe::wait_for(std::string subject, std::stop_token stop, Nanosecond
     const std::function<void()> wake = [woken]() mutable { woken.request_stop(); };
     const std::stop_callback on_work(next_signal(subject), wake);
     const std::stop_callback on_stop(std::move(stop), wake);
-    QUEEN_RUN(sleep_until(ticker_, workers_, clock_.now() + timeout, woken.get_token()));
+    co_await sleep_until(ticker_, workers_, clock_.now() + timeout, woken.get_token());
 }
 
 bool WorkProbe::may_have(const std::string& subject) const {

@@ -49,7 +49,7 @@ Task<Result<QueuePtr>> Queues::find_cached(std::string_view tenant, std::string_
             found->second.expires = now + kLifetime;
         }
     }
-    QUEEN_AWAIT(auto current, find(tenant, name));
+    auto current = co_await find(tenant, name);
     co_return current || !known ? current : known;
 }
 
@@ -78,7 +78,7 @@ Task<Result<broker::MessageCounts>> Queues::count(std::string_view tenant, std::
 
 Task<Result<bool>> Queues::save(std::string_view tenant, const Queue& queue) {
     const broker::QueueRecord record = queue.to_record();
-    QUEEN_AWAIT(auto saved, broker::save_queue_record(engine_, tenant, queue.name, record));
+    auto saved = co_await broker::save_queue_record(engine_, tenant, queue.name, record);
     forget(tenant, queue.name);
     co_return saved;
 }
@@ -102,8 +102,8 @@ Task<ApiResult<void>> Queues::update(std::string_view tenant, QueuePtr queue,
 
 Task<Result<bool>> Queues::remove(std::string_view tenant, std::string_view name) {
     // A full disk rejects this, and must not fail the delete that frees it.
-    QUEEN_RUN(broker::keep_deleted(engine_, tenant, name));
-    QUEEN_AWAIT(auto existed, broker::delete_queue(engine_, tenant, name));
+    co_await broker::keep_deleted(engine_, tenant, name);
+    auto existed = co_await broker::delete_queue(engine_, tenant, name);
     forget(tenant, name);
     co_return existed;
 }

@@ -137,7 +137,7 @@ Task<> Service::serve(http::Request request, std::shared_ptr<http::Exchange> exc
     call.cooldown = std::chrono::ceil<std::chrono::seconds>(parts_.settings.sqs.cooldown);
     call.scheme = https ? "https" : "http";
     std::string action;
-    QUEEN_AWAIT(const auto result, run(call, action));
+    const auto result = co_await run(call, action);
 
     const std::string request_id = to_string(request_ids_.next());
     if (!result && result.error().is(kInternalFailure)) {
@@ -195,7 +195,7 @@ Response Service::run(Call& call, std::string& action) {
             co_return fail(no_such_queue());
         }
     }
-    QUEEN_RETURN(found->run(call));
+    co_return co_await found->run(call);
 }
 
 ApiResult<auth::Roles> Service::authenticate(Call& call) const {

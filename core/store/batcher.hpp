@@ -54,9 +54,9 @@ public:
 
     /// @errors those of the batch; overloaded; unavailable if it has not started by `deadline`
     Task<Result<Outcome>> submit(Request request, SteadyTime deadline, Start start = Start::now) {
-        QUEEN_RETURN(suspend<Result<Outcome>>([&, this](Reply reply) {
+        co_return co_await suspend<Result<Outcome>>([&, this](Reply reply) {
             enqueue({std::move(request), {deadline, std::move(reply)}}, start);
-        }));
+        });
     }
 
     /// Starts the waiting requests, as far as the permits allow.
@@ -166,7 +166,7 @@ private:
     }
 
     Task<> run(Batch batch) {
-        QUEEN_AWAIT(auto outcomes, options_.run(batch.requests, batch.deadline));
+        auto outcomes = co_await options_.run(batch.requests, batch.deadline);
         finish(batch, outcomes);
     }
 

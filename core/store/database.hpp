@@ -15,7 +15,7 @@ public:
     /// SQLSTATE maps to. After an error without a SQLSTATE, the statement may have committed.
     template <class R>
     Task<Result<R>> run(Bound<R> bound) {
-        QUEEN_AWAIT(const auto rows, execute(bound));
+        const auto rows = co_await execute(bound);
         co_return read_result<R>(rows);
     }
 

@@ -58,7 +58,7 @@ public:
         while (all.size() < items.size()) {
             const Items part =
                 items.subspan(all.size(), std::min(items.size() - all.size(), max_items_));
-            QUEEN_AWAIT(auto results, batcher_.submit(part, deadline));
+            auto results = co_await batcher_.submit(part, deadline);
             if (results) {
                 std::ranges::move(*results, std::back_inserter(all));
             } else {

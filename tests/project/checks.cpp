@@ -313,6 +313,16 @@ Findings silent_catches(const Tree& tree) {
     return findings;
 }
 
+Findings awaited_bindings(const Tree& tree) {
+    static const std::string binding(R"(\bauto\s*&*\s*\[[^\];]*\][^;{]*\bco_await\b)");
+    Findings findings;
+    for (const std::string& path : files(tree, "", kSources)) {
+        find_all(tree, path, code_only(tree.at(path)), binding,
+                 "GCC 16 miscompiles this (bug 124584); name the result first", findings);
+    }
+    return findings;
+}
+
 Findings rule_citations(const Tree& tree) {
     static const std::string id(R"(\b([A-Z]{1,5})-(\d{1,3})\b|\bK\d{1,3}\b)");
     static const std::string source(R"(@source\s+([A-Z]{1,5}-\d{1,3}|K\d{1,3})\b)");

@@ -33,6 +33,8 @@ Findings clocks(const Tree& tree);
 /// Nothing is caught and forgotten: `catch (...)` does something, a known type says at least why
 /// not.
 Findings silent_catches(const Tree& tree);
+/// No structured binding is initialized by a co_await, which GCC 16 miscompiles.
+Findings awaited_bindings(const Tree& tree);
 /// Each rule id that code or tests cite is listed exactly once in tests/rules.
 Findings rule_citations(const Tree& tree);
 /// Each test that docs/semantics.md names, as `Suite.Name` or `Suite.*` or `Suite.Begin*`, exists.

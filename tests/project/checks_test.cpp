@@ -89,6 +89,14 @@ TEST(ProjectChecks, ACoreThatNamesAPluginIsFound) {
                 ElementsAre(HasSubstr("may not name")));
 }
 
+TEST(ProjectChecks, AStructuredBindingThatAwaitsIsFound) {
+    EXPECT_THAT(awaited_bindings({{"core/a.cpp", "const auto [a, b] =\n co_await read();"},
+                                  {"core/b.cpp", "for (auto& [a, b] : co_await read()) {}"},
+                                  {"core/c.cpp", "for (auto& [a, b] : all) { co_await read(a); }"},
+                                  {"core/d.cpp", "auto [a, b] = pair; co_await read(a);"}}),
+                ElementsAre(HasSubstr("core/a.cpp:1"), HasSubstr("core/b.cpp:1")));
+}
+
 TEST(ProjectChecks, AFolderWithoutAReadmeIsFound) {
     EXPECT_THAT(readmes({{"core/base/a.cpp", ""}, {"core/base/README.md", "# base\n"}}), IsEmpty());
     EXPECT_THAT(readmes({{"core/base/a.cpp", ""}, {"plugins/ring/a.cpp", ""}}),

@@ -57,6 +57,10 @@ TEST_F(ProjectTest, NothingIsCaughtAndForgotten) {
     EXPECT_THAT(silent_catches(tree_), IsEmpty());
 }
 
+TEST_F(ProjectTest, NoStructuredBindingAwaits) {
+    EXPECT_THAT(awaited_bindings(tree_), IsEmpty());
+}
+
 TEST_F(ProjectTest, CitedRulesStandInTheirPage) {
     EXPECT_THAT(rule_citations(tree_), IsEmpty());
 }

@@ -138,24 +138,24 @@ public:
     /// @param start of the first statement
     Task<std::vector<AckItemResult>> run(Start start) {
         for (const auto& [shared_queue, located] : located_) {
-            QUEEN_RUN(complete(located, shared_queue, std::exchange(start, Start::now)));
+            co_await complete(located, shared_queue, std::exchange(start, Start::now));
         }
         for (std::size_t i = others_.size(); i-- > 0;) {
-            QUEEN_AWAIT(const auto held, hold(*others_[i]));
+            const auto held = co_await hold(*others_[i]);
             if (!held) {
                 finish(*others_[i], fail(held.error()));
                 others_.erase(others_.begin() + static_cast<std::ptrdiff_t>(i));
             }
         }
         if (!others_.empty()) {
-            QUEEN_RUN(apply_shared());
+            co_await apply_shared();
         }
         if (!alone_.empty()) {
             std::vector<Task<>> tasks;
             while (tasks.size() < std::min(alone_.size(), kMaxAlone)) {
                 tasks.push_back(apply_remaining());
             }
-            QUEEN_RUN(when_all(std::move(tasks)));
+            co_await when_all(std::move(tasks));
         }
         co_return std::move(results_);
     }
@@ -194,9 +194,9 @@ private:
         for (std::size_t done = 0; done < completions.size();) {
             const std::size_t count =
                 std::min(completions.size() - done, ConsumerBatches::kMaxCompletions);
-            QUEEN_AWAIT(auto effects,
-                        parts_.batches.complete(completions.subspan(done, count), shared_queue,
-                                                deadline(), std::exchange(start, Start::now)));
+            auto effects =
+                co_await parts_.batches.complete(completions.subspan(done, count), shared_queue,
+                                                 deadline(), std::exchange(start, Start::now));
             if (!effects) { // the others fail without an attempt
                 for (const CursorAcks* set : std::span(located.sets).subspan(done)) {
                     finish(*set, fail(effects.error()));
@@ -245,7 +245,7 @@ private:
                 shared.push_back(set);
             }
         }
-        QUEEN_AWAIT(auto rows, owner_.batchers_->acks.submit(shared, deadline()));
+        auto rows = co_await owner_.batchers_->acks.submit(shared, deadline());
         for (std::size_t i = 0; i < shared.size(); ++i) {
             if (auto& row = rows[i]; !row) {
                 finish(*shared[i], fail(row.error()));
@@ -263,7 +263,7 @@ private:
     /// Several of these run at once. They write the results of different items.
     Task<> apply_remaining() {
         for (auto i = next_alone_++; i < alone_.size(); i = next_alone_++) {
-            QUEEN_AWAIT(const auto row, apply_alone(alone_[i].set, std::move(alone_[i].wanted)));
+            const auto row = co_await apply_alone(alone_[i].set, std::move(alone_[i].wanted));
             finish(*alone_[i].set, row);
         }
     }
@@ -272,7 +272,7 @@ private:
         const std::span only(&set, 1);
         if (const auto batcher = owner_.batchers_->waiting.find(cursor_hash(set->cursor));
             batcher && offsets.empty() && set->items.size() <= kMaxSharedAcks) {
-            QUEEN_AWAIT(auto rows, batcher->submit(only, deadline()));
+            auto rows = co_await batcher->submit(only, deadline());
             QUEEN_TRY(auto row, std::move(rows.at(0)));
             if (row.value().wanted.empty()) {
                 co_return std::move(*row);
@@ -372,7 +372,7 @@ Acks::~Acks() = default;
 Task<std::vector<AckItemResult>> Acks::ack(const AckRequest& request) {
     parts_.activity.ack.requests.add();
     Operation operation(*this, request);
-    QUEEN_RETURN(operation.run(Start::now));
+    co_return co_await operation.run(Start::now);
 }
 
 Task<std::vector<AckItemResult>> Acks::ack_beside(const AckRequest& request, Task<> pop,
@@ -381,8 +381,8 @@ Task<std::vector<AckItemResult>> Acks::ack_beside(const AckRequest& request, Tas
     Operation operation(*this, request);
     std::vector<AckItemResult> results;
     if (!operation.allows_pop()) {
-        QUEEN_RUN(keep_results(operation.run(Start::now), results, std::move(failed)));
-        QUEEN_RUN(std::move(pop));
+        co_await keep_results(operation.run(Start::now), results, std::move(failed));
+        co_await pop;
         co_return results;
     }
     // Each task starts when the one before it waits. A pop that claims takes the acks along.
@@ -390,7 +390,7 @@ Task<std::vector<AckItemResult>> Acks::ack_beside(const AckRequest& request, Tas
     tasks.push_back(keep_results(operation.run(Start::later), results, std::move(failed)));
     tasks.push_back(std::move(pop));
     tasks.push_back(start_waiting(parts_.batches));
-    QUEEN_RUN(when_all(std::move(tasks)));
+    co_await when_all(std::move(tasks));
     co_return results;
 }
 
@@ -401,8 +401,7 @@ Task<Result<Renewal>> Acks::extend(std::string_view tenant, Uuid lease_id,
     const Extension extension{tenant, lease,
                               static_cast<std::int32_t>(std::min(time, kLongest).count())};
     const std::span only(&extension, 1);
-    QUEEN_AWAIT(auto shared,
-                batchers_->extensions.submit(only, parts_.clock.now() + options_.wait));
+    auto shared = co_await batchers_->extensions.submit(only, parts_.clock.now() + options_.wait);
     QUEEN_TRY(const auto renewal, std::move(shared.at(0)));
     if (renewal) {
         co_return *renewal;

@@ -33,7 +33,7 @@ Task<> AnalyticsRecorder::run(std::stop_token stop) {
     std::chrono::milliseconds interval = options_.interval;
     for (std::int64_t number = 1;; ++number) {
         const SteadyTime due = last_at + time_to_next_sample(last.at, interval);
-        QUEEN_AWAIT(const bool running, sleep_until(ticker_, workers_, due, stop));
+        const bool running = co_await sleep_until(ticker_, workers_, due, stop);
         const BrokerReading before = std::exchange(last, options_.read());
         const SteadyTime began = std::exchange(last_at, clock_.now());
         auto traffic = traffic_.take();
@@ -53,7 +53,7 @@ Task<> AnalyticsRecorder::run(std::stop_token stop) {
             spawn(send(std::move(request)));
         }
     }
-    QUEEN_RUN(send());
+    co_await send();
 }
 
 void AnalyticsRecorder::keep(std::string sample) {
@@ -67,7 +67,7 @@ void AnalyticsRecorder::keep(std::string sample) {
 
 /// Stops at the first error. The next call sends that sample again.
 Task<> AnalyticsRecorder::send(PendingJob::Request request) {
-    QUEEN_AWAIT(const auto turn, sender_.lock());
+    const auto turn = co_await sender_.lock();
     request.reset();
     for (;;) {
         std::string sample;
@@ -80,7 +80,7 @@ Task<> AnalyticsRecorder::send(PendingJob::Request request) {
             unsent_.pop_front();
             unsent_bytes_ -= sample.size();
         }
-        QUEEN_AWAIT(const auto stored, database_.run(kAnalyticsRecord(sample)));
+        const auto stored = co_await database_.run(kAnalyticsRecord(sample));
         if (!stored) {
             const std::lock_guard lock(mutex_);
             unsent_bytes_ += sample.size();

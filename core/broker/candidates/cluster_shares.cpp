@@ -82,7 +82,7 @@ Task<SteadyTime> ClusterShares::exchange() {
     if (demands.empty()) {
         co_return now + kInterval;
     }
-    QUEEN_AWAIT(const auto rows, database_.run(kExchangeDemands(process_, demands)));
+    const auto rows = co_await database_.run(kExchangeDemands(process_, demands));
     const std::lock_guard lock(mutex_);
     for (std::size_t i = 0; rows && i < rows->size(); ++i) {
         brokers_ = (*rows)[i].brokers;

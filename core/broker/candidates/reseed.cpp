@@ -109,10 +109,10 @@ void Reseeder::start_waiting() {
 }
 
 Task<> Reseeder::run(Scan scan) {
-    QUEEN_RUN(switch_to(workers_));
+    co_await switch_to(workers_);
     bool complete = false;
     if (scan.source || (scan.source = find_(scan.source_name))) {
-        QUEEN_AWAIT(complete, read_pages(scan));
+        complete = co_await read_pages(scan);
         scan.source->reseed_done(scan.scope(), scan.ticket, complete);
     }
     if (complete && should_forget(scan)) {
@@ -134,7 +134,7 @@ Task<bool> Reseeder::read_pages(Scan& scan) {
     for (bool wants_more = true; wants_more && scan.pages < options_.pages && !closed();) {
         // Before the statement, because settings that change while it runs are newer than it.
         const SteadyTime read_at = clock_.now();
-        QUEEN_AWAIT(const auto page, read_(scan.query));
+        const auto page = co_await read_(scan.query);
         if (!page) {
             break;
         }

@@ -170,7 +170,7 @@ Task<Result<Outcomes>> run_batch(Database& database, SegmentCache& cache,
                                  const OnCompleted& on_completed, bool wait,
                                  std::span<const Request> requests, SteadyTime deadline) {
     Batch batch(cache, requests);
-    QUEEN_RETURN(batch.run(database, on_completed, wait, deadline));
+    co_return co_await batch.run(database, on_completed, wait, deadline);
 }
 
 /// An auto-ack pop returns its messages even if the standby has not confirmed the commit.
@@ -255,7 +255,7 @@ Task<Result<Effects>> ConsumerBatches::complete(Completions completions,
         std::ranges::all_of(effects, &std::optional<AckEffect>::has_value)) {
         co_return std::move(effects);
     }
-    QUEEN_RETURN(complete_skipped(completions, std::move(effects), *shared_queue, deadline));
+    co_return co_await complete_skipped(completions, std::move(effects), *shared_queue, deadline);
 }
 
 /// After a failure, the skipped ones stay so: the others have been committed.
@@ -268,7 +268,7 @@ Task<Result<Effects>> ConsumerBatches::complete_skipped(Completions completions,
         }
     }
     const auto waiting = waiting_.contend(queue);
-    QUEEN_AWAIT(auto outcome, waiting->submit(Completions(skipped), deadline));
+    auto outcome = co_await waiting->submit(Completions(skipped), deadline);
     if (outcome) {
         auto next = std::get<Effects>(*outcome).begin();
         for (auto& effect : effects) {

@@ -27,14 +27,13 @@ template <class Change>
 Task<BulkResult> change_page(Engine& engine, std::string_view tenant, const DeadLetterPage& page,
                              Change change) {
     const auto& after = page.after;
-    QUEEN_AWAIT(const auto found,
-                engine.database.run(kOldest(
-                    tenant, page.filter, page.ids, page.limit, field_of(after, &ReplayKey::until),
-                    field_of(after, &ReplayKey::failed_at), field_of(after, &ReplayKey::offset),
-                    field_of(after, &ReplayKey::id))));
+    const auto found = co_await engine.database.run(
+        kOldest(tenant, page.filter, page.ids, page.limit, field_of(after, &ReplayKey::until),
+                field_of(after, &ReplayKey::failed_at), field_of(after, &ReplayKey::offset),
+                field_of(after, &ReplayKey::id)));
     BulkResult result;
     if (found) {
-        QUEEN_AWAIT(result, change(found->ids));
+        result = co_await change(found->ids);
     } else {
         result.error = found.error();
     }
@@ -48,7 +47,7 @@ Task<BulkResult> change_page(Engine& engine, std::string_view tenant, const Dead
 
 Task<BulkResult> delete_letters(Engine& engine, std::string_view tenant,
                                 const std::vector<Uuid>& ids) {
-    QUEEN_AWAIT(const auto deleted, engine.database.run(kDeleteLetters(tenant, ids)));
+    const auto deleted = co_await engine.database.run(kDeleteLetters(tenant, ids));
     co_return deleted ? BulkResult{.changed = *deleted} : BulkResult{.error = deleted.error()};
 }
 
@@ -73,7 +72,7 @@ Task<Result<std::int64_t>> purge_dead_letters(Engine& engine, std::string_view t
     DeadLetterPage page{std::move(filter)};
     std::int64_t deleted = 0;
     do {
-        QUEEN_AWAIT(const BulkResult result, delete_dead_letters(engine, tenant, page));
+        const BulkResult result = co_await delete_dead_letters(engine, tenant, page);
         if (result.error) {
             co_return fail(*result.error);
         }

@@ -137,7 +137,7 @@ Task<Result<void>> remove_exhausted(Database& database, Acks& acks, Transactions
     auto redrive =
         target.empty() ? std::nullopt : redrive_of(messages, target, found.errors, cipher, storage);
     if (redrive) {
-        QUEEN_AWAIT(const auto moved, transactions.run(*redrive));
+        const auto moved = co_await transactions.run(*redrive);
         if (moved.verdict == TransactionResult::Verdict::committed) {
             co_return Result<void>();
         }
@@ -145,7 +145,7 @@ Task<Result<void>> remove_exhausted(Database& database, Acks& acks, Transactions
     }
     const AckRequest request{std::string(messages.tenant), std::string(messages.group),
                              acks_of(messages, AckStatus::dlq, found.errors, cipher)};
-    QUEEN_AWAIT(const auto results, acks.ack(request));
+    const auto results = co_await acks.ack(request);
     for (const AckItemResult& result : results) {
         if (!result.success) {
             co_return fail(result.cause.value_or(Errc::conflict), result.error);

@@ -198,7 +198,7 @@ public:
     /// @return the results in the order of the dead letters
     Task<std::vector<Replay>> run() {
         for (int attempt = 1; !std::ranges::all_of(items_, &Item::finished);) {
-            QUEEN_AWAIT(const auto moved, move_once());
+            const auto moved = co_await move_once();
             if (moved || (moved.error().code == Errc::transient &&
                           !moved.error().sqlstate.empty() && attempt++ < kMaxAttempts)) {
                 continue;
@@ -357,21 +357,21 @@ private:
 };
 
 Task<Replay> Replayer::replay(std::string_view tenant, Uuid letter_id, ReplayTarget target) {
-    QUEEN_AWAIT(auto found, find_dead_letters(database_, tenant, std::span(&letter_id, 1), 0));
+    auto found = co_await find_dead_letters(database_, tenant, std::span(&letter_id, 1), 0);
     if (!found || found->empty()) {
         co_return found ? Replay{} : Replay{Replay::Status::failed, found.error()};
     }
-    QUEEN_RETURN(replay_one(tenant, std::move(found->front()), std::move(target)));
+    co_return co_await replay_one(tenant, std::move(found->front()), std::move(target));
 }
 
 Task<Replay> Replayer::replay_newest(std::string_view tenant, const MessageAddress& address,
                                      std::optional<Recipients> recipients) {
-    QUEEN_AWAIT(auto found, newest_dead_letter(database_, tenant, address));
+    auto found = co_await newest_dead_letter(database_, tenant, address);
     if (!found || !*found) {
         co_return found ? Replay{} : Replay{Replay::Status::failed, found.error()};
     }
     const ReplayTarget target{{}, {}, std::move(recipients)};
-    QUEEN_RETURN(replay_one(tenant, std::move(**found), target));
+    co_return co_await replay_one(tenant, std::move(**found), target);
 }
 
 Task<Replay> Replayer::replay_one(std::string_view tenant, DeadLetter letter, ReplayTarget target) {
@@ -381,7 +381,7 @@ Task<Replay> Replayer::replay_one(std::string_view tenant, DeadLetter letter, Re
     std::vector<DeadLetter> letters;
     letters.push_back(std::move(letter));
     Batch batch(*this, tenant, std::move(letters), target);
-    QUEEN_AWAIT(auto replays, batch.run());
+    auto replays = co_await batch.run();
     co_return std::move(replays.front());
 }
 
@@ -391,7 +391,7 @@ Task<BulkResult> Replayer::replay_all(std::string_view tenant, std::span<const U
     BulkResult result;
     while (!ids.empty() && !result.error) {
         const auto wanted = ids.first(std::min(ids.size(), kBatchLetters));
-        QUEEN_AWAIT(auto letters, find_dead_letters(database_, tenant, wanted, kBatchBytes));
+        auto letters = co_await find_dead_letters(database_, tenant, wanted, kBatchBytes);
         if (!letters) {
             result.error = letters.error();
             break;
@@ -410,7 +410,7 @@ Task<BulkResult> Replayer::replay_all(std::string_view tenant, std::span<const U
             return skipped;
         });
         Batch batch(*this, tenant, std::move(*letters), target);
-        QUEEN_AWAIT(const auto replays, batch.run());
+        const auto replays = co_await batch.run();
         for (const Replay& one : replays) {
             if (one.status == Replay::Status::moved) {
                 ++result.changed;

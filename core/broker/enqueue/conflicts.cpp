@@ -28,7 +28,7 @@ Task<Result<std::int64_t>> reject_duplicates(Database& database, Originals& orig
     for (const StagedDuplicate& one : staged) {
         duplicates.push_back({one.tenant, &one.item, one.place});
     }
-    QUEEN_AWAIT(const auto found, originals.find(duplicates));
+    const auto found = co_await originals.find(duplicates);
     std::vector<std::string> payloads(staged.size());
     std::vector<Rejection> rejections;
     for (std::size_t i = 0; i < staged.size(); ++i) {
@@ -46,7 +46,7 @@ Task<Result<std::int64_t>> reject_duplicates(Database& database, Originals& orig
         rejections.push_back({staged[i].row, unless_empty(first_task),
                               unless_empty(other_partition), payloads[i], staged[i].encrypted});
     }
-    QUEEN_RETURN(database.run(kReject(rejections).owned_by("relay")));
+    co_return co_await database.run(kReject(rejections).owned_by("relay"));
 }
 
 } // namespace queen::broker

@@ -84,13 +84,13 @@ Task<> Relay::run(WorkProbe& probe, std::stop_token stop) {
 /// @return when the next round starts
 Task<SteadyTime> Relay::run_round(WorkProbe& probe, std::stop_token stop) {
     if (with_.clock.now() >= next_measurement_) {
-        QUEEN_RUN(measure_backlog());
+        co_await measure_backlog();
     }
     const SteadyTime start = with_.clock.now();
     if (!with_.enabled()) {
         co_return start + options_.interval;
     }
-    QUEEN_AWAIT(const auto progress, poll());
+    const auto progress = co_await poll();
     idle_ = progress && *progress <= Progress::idle;
     const SteadyTime end = with_.clock.now();
     if (!progress) {
@@ -109,8 +109,8 @@ Task<SteadyTime> Relay::run_round(WorkProbe& probe, std::stop_token stop) {
     const Nanoseconds spacing = kSlowPollSpacing * (end - start);
     switch (*progress) {
     case Progress::unused: {
-        QUEEN_RUN(measure_backlog()); // the last one may be from before a compaction
-        QUEEN_RUN(probe.wait_for(WorkProbe::kStaging, stop));
+        co_await measure_backlog(); // the last one may be from before a compaction
+        co_await probe.wait_for(WorkProbe::kStaging, stop);
         break;
     }
     case Progress::idle:
@@ -146,7 +146,7 @@ Task<Result<Relay::Progress>> Relay::poll() {
 
 Task<> Relay::measure_backlog() {
     next_measurement_ = with_.clock.now() + kMeasureEvery;
-    QUEEN_AWAIT(const auto backlog, read_staging_backlog(with_.database));
+    const auto backlog = co_await read_staging_backlog(with_.database);
     if (backlog) {
         const std::lock_guard lock(mutex_);
         stats_.backlog = *backlog;
@@ -178,7 +178,7 @@ Task<Result<Relay::Progress>> Relay::relay_once(std::vector<StagingTarget> skipp
             continue;
         }
         if (!partition.delayed.empty()) {
-            QUEEN_RUN(schedule(partition));
+            co_await schedule(partition);
         }
         if (!partition.messages.empty()) {
             batch.push_back(pack(partition));
@@ -192,7 +192,7 @@ Task<Result<Relay::Progress>> Relay::relay_once(std::vector<StagingTarget> skipp
         progress = std::max(progress, waited);
     }
     if (!duplicates_.empty()) {
-        QUEEN_RUN(reject_duplicates());
+        co_await reject_duplicates();
     }
     co_return std::max(progress, staged.truncated ? Progress::more : Progress::caught_up);
 }
@@ -208,12 +208,12 @@ Task<> Relay::schedule(const StagedPartition& partition) {
         timers.push_back(timer_for(items[i], layout.slots[i].message_id));
     }
     const std::string& tenant = partition.target.tenant;
-    QUEEN_AWAIT(const auto staged, with_.timers.stage(tenant, timers));
+    const auto staged = co_await with_.timers.stage(tenant, timers);
     if (!staged) {
         set_aside(partition.target, kAfterFailure, staged.error().message);
         co_return;
     }
-    QUEEN_AWAIT(const auto verdicts, schedule_staged(with_.database, tenant, rows, timers));
+    const auto verdicts = co_await schedule_staged(with_.database, tenant, rows, timers);
     if (!verdicts) {
         set_aside(partition.target, kAfterFailure, verdicts.error().message);
         co_return;
@@ -278,7 +278,7 @@ Task<Result<Relay::Progress>> Relay::append(std::span<const Packed> batch, Appen
                                 may_conflict(*message) ? -1 : static_cast<std::int32_t>(frame)});
             }
         }
-        QUEEN_AWAIT(const auto outcomes, append_staged(with_.database, rows, segments, mode));
+        const auto outcomes = co_await append_staged(with_.database, rows, segments, mode);
         if (outcomes && !*outcomes) {
             co_return Progress::lost;
         }
@@ -375,8 +375,8 @@ void Relay::note_duplicates(const Packed& packed, const PushOutcome& outcome) {
 }
 
 Task<> Relay::reject_duplicates() {
-    QUEEN_AWAIT(const auto rejected, broker::reject_duplicates(with_.database, with_.originals,
-                                                               with_.cipher, duplicates_));
+    const auto rejected = co_await broker::reject_duplicates(with_.database, with_.originals,
+                                                             with_.cipher, duplicates_);
     if (!rejected) {
         for (const StagedDuplicate& one : duplicates_) {
             set_aside({std::string(one.tenant), one.item.queue, one.item.partition}, kAfterFailure,

@@ -96,7 +96,7 @@ Task<Result<void>> add_counts(Database& database, const std::string& id, WallTim
     for (const CountsBatch::Row& row : batch.rows) {
         rows.push_back({row.pair, row.tenant, row.queue, row.json});
     }
-    QUEEN_RETURN(database.run(kAddCounts(id, start, batch.id, rows, batch.left_out_pairs)));
+    co_return co_await database.run(kAddCounts(id, start, batch.id, rows, batch.left_out_pairs));
 }
 
 Task<Result<std::optional<StoredExperiment>>>
@@ -121,8 +121,8 @@ Task<Result<bool>> store_totals(Database& database, const std::string& id,
         return json::to_text(std::tie(found.tenant, found.queue, found.reason, found.mixed));
     });
     const std::string omissions = json::to_text(read.totals.omissions);
-    QUEEN_RETURN(database.run(kStoreTotals(id, read.start, read.judged_pair, last_pair, omissions,
-                                           groups, route, stop_text)));
+    co_return co_await database.run(kStoreTotals(id, read.start, read.judged_pair, last_pair,
+                                                 omissions, groups, route, stop_text));
 }
 
 } // namespace queen::broker

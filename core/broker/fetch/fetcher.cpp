@@ -144,7 +144,7 @@ Task<Result<PollOutcome>> Fetcher::poll(const FetchRequest& request, Progress& p
                                         bool again) {
     PollOutcome outcome;
     if (again) {
-        QUEEN_AWAIT(const auto bounds, bounds_->submit(&request, clock_.now() + options_.wait));
+        const auto bounds = co_await bounds_->submit(&request, clock_.now() + options_.wait);
         if (bounds && *bounds == progress.bounds) {
             co_return outcome;
         }
@@ -155,7 +155,7 @@ Task<Result<PollOutcome>> Fetcher::poll(const FetchRequest& request, Progress& p
         progress.memory = options_.responses->reserve(max_bytes);
         max_bytes = progress.memory.bytes();
     }
-    QUEEN_AWAIT(const auto slices, read_slices(database_, request, max_bytes));
+    const auto slices = co_await read_slices(database_, request, max_bytes);
     if (!slices) { // unlike a pop, a fetch has no valid empty response without the database
         progress.response = fail(slices.error());
         outcome.over = true;
@@ -184,8 +184,8 @@ Task<Result<std::string>> Fetcher::fetch(const FetchRequest& request, std::stop_
     const LongPoll::Poll poll_once = [&, this](bool again) {
         return poll(request, progress, again);
     };
-    QUEEN_AWAIT(const auto end, long_poll_.run(scope_of(request, ++fetches_), deadline,
-                                               std::move(stop), poll_once));
+    const auto end = co_await long_poll_.run(scope_of(request, ++fetches_), deadline,
+                                             std::move(stop), poll_once);
     if (!end) { // poll() itself never fails
         co_return fail(Errc::overloaded, "too many requests are waiting: the limit is " +
                                              std::to_string(options_.max_parked));

@@ -66,12 +66,12 @@ Task<> CursorWatcher::run(std::stop_token stop) {
     std::uniform_real_distribution<double> jitter(0.75, 1.25);
     for (auto wake = begin_round(); !stop.stop_requested(); wake = begin_round()) {
         try {
-            QUEEN_RUN(poll());
+            co_await poll();
         } catch (const std::exception&) { // NOLINT(bugprone-empty-catch): the next poll repeats it
         }
         const auto pause =
             std::chrono::duration_cast<Nanoseconds>(options_.interval * jitter(random));
-        QUEEN_RUN(sleep_until(ticker_, workers_, clock_.now() + pause, wake));
+        co_await sleep_until(ticker_, workers_, clock_.now() + pause, wake);
     }
 }
 
@@ -82,7 +82,7 @@ std::stop_token CursorWatcher::begin_round() {
 }
 
 Task<> CursorWatcher::poll() {
-    QUEEN_AWAIT(const auto rows, database_.run(kChanges()));
+    const auto rows = co_await database_.run(kChanges());
     if (!rows) {
         co_return;
     }

@@ -86,7 +86,8 @@ Task<Report> count_all_jobs(Engine& engine, const JobPage& page) {
     if (has_tracked_filter(page) || page.selection.state || page.selection.task) {
         co_return fail(Errc::invalid_argument, "the count of all jobs takes no filter");
     }
-    QUEEN_RETURN(engine.database.run(kCountAllJobs(page.tenant, page.queue).owned_by(page.tenant)));
+    co_return co_await engine.database.run(
+        kCountAllJobs(page.tenant, page.queue).owned_by(page.tenant));
 }
 
 Task<Report> list_all_jobs(Engine& engine, const JobPage& page, bool finished) {

@@ -73,8 +73,8 @@ Task<Result<RemovalCounts>> remove_part(Engine& engine, Uuid queue, const Scanne
         co_return RemovalCounts();
     }
     if (options.unfinished) {
-        QUEEN_RETURN(engine.database.run(kRemoveUnfinished(queue, part.next.source, part.keys,
-                                                           part.positions, options.dry_run)));
+        co_return co_await engine.database.run(
+            kRemoveUnfinished(queue, part.next.source, part.keys, part.positions, options.dry_run));
     }
     if (part.next.source == ScanPlace::kTimers) {
         co_return RemovalCounts{.left_scheduled = std::ssize(part.matches)};

@@ -113,7 +113,7 @@ Task<Result<void>> replay_job(Engine& engine, JobName job, Uuid dead_letter) {
                                        "run it again; enqueue a new job");
     }
     const ReplayTarget target;
-    QUEEN_AWAIT(const Replay replay, engine.replayer.replay(job.tenant, dead_letter, target));
+    const Replay replay = co_await engine.replayer.replay(job.tenant, dead_letter, target);
     // Without an error, this or a concurrent call has replayed it.
     co_return replay.error.message.empty() ? Result<void>() : fail(replay.error);
 }
@@ -145,8 +145,8 @@ Task<Result<std::string>> read_job(Engine& engine, JobName job, JobRead read,
         const SteadyTime now = engine.clock.now();
         const auto pause =
             std::clamp<Nanoseconds>((now - start) / 4, kFirstJobPause, kLongestJobPause);
-        QUEEN_AWAIT(waits,
-                    sleep_until(engine.ticker, engine.workers, std::min(now + pause, end), stop));
+        waits =
+            co_await sleep_until(engine.ticker, engine.workers, std::min(now + pause, end), stop);
         waits = waits && now + pause < end && !engine.stopping.stop_requested();
     }
 }
@@ -155,7 +155,7 @@ Task<Result<std::string>> cancel_job(Engine& engine, JobName job) {
     QUEEN_TRY(const auto freed,
               engine.database.run(kCancelJob(job.tenant, job.queue, job.id).owned_by(job.tenant)));
     announce_freed(engine, job, freed.value_or(FreedPartition{}));
-    QUEEN_RETURN(read_job(engine, job));
+    co_return co_await read_job(engine, job);
 }
 
 std::unexpected<Error> reject_retry(const std::string& state) {
@@ -200,7 +200,7 @@ Task<Result<std::string>> mend_waiting_job(Engine& engine, JobName job,
     }
     engine.timers.notify_driver_in({});
     announce_freed(engine, job, mended->partition);
-    QUEEN_RETURN(read_job(engine, job));
+    co_return co_await read_job(engine, job);
 }
 
 Task<Result<std::string>> retry_job(Engine& engine, JobName job) {
@@ -217,7 +217,7 @@ Task<Result<std::string>> retry_job(Engine& engine, JobName job) {
         co_return reject_retry(retried->state);
     }
     announce_freed(engine, job, retried->partition);
-    QUEEN_RETURN(read_job(engine, job));
+    co_return co_await read_job(engine, job);
 }
 
 Task<Result<std::string>> reschedule_job(Engine& engine, JobName job, DueTime due) {
@@ -233,7 +233,7 @@ Task<Result<std::string>> reschedule_job(Engine& engine, JobName job, DueTime du
     }
     engine.timers.notify_driver_in(std::chrono::milliseconds(moved->due_in_ms));
     announce_freed(engine, job, moved->partition);
-    QUEEN_RETURN(read_job(engine, job));
+    co_return co_await read_job(engine, job);
 }
 
 Task<Result<bool>> forget_expired(Database& database) {

@@ -76,8 +76,8 @@ Task<Result<BulkResult>> change_some_jobs(Engine& engine, const JobPage& page,
     if (action == "retry" && changed->count > 0) {
         engine.timers.notify_driver_in({});
     }
-    QUEEN_AWAIT(BulkResult result,
-                engine.replayer.replay_all(page.tenant, changed->dead_letters, kFailedGroup));
+    BulkResult result =
+        co_await engine.replayer.replay_all(page.tenant, changed->dead_letters, kFailedGroup);
     result.changed += changed->count;
     result.next = result.error ? page.after : changed->next;
     co_return result;
@@ -103,7 +103,7 @@ Task<Result<BulkResult>> change_jobs(Engine& engine, const JobPage& page, std::s
     BulkResult total;
     for (std::int32_t left = page.limit; left > 0; left -= part.limit) {
         part.limit = std::min(left, kPerTransaction);
-        QUEEN_AWAIT(auto result, change_some_jobs(engine, part, action));
+        auto result = co_await change_some_jobs(engine, part, action);
         if (!result && left == page.limit) {
             co_return result;
         }
@@ -136,8 +136,8 @@ Task<Result<BulkResult>> run_retries(Engine& engine, const JobPage& page) {
 
 Task<Report> report_tasks(Engine& engine, std::string_view tenant, OptionalText queue,
                           std::int32_t minutes) {
-    QUEEN_RUN(engine.events.report()); // without it, the report only lacks the last few seconds
-    QUEEN_RETURN(engine.database.run(kReportTasks(tenant, queue, minutes)));
+    co_await engine.events.report(); // without it, the report only lacks the last few seconds
+    co_return co_await engine.database.run(kReportTasks(tenant, queue, minutes));
 }
 
 Task<Report> report_failures(Engine& engine, std::string_view tenant, std::string_view queue) {

@@ -148,8 +148,8 @@ Task<Result<void>> relay_notices(Engine& engine) {
     }
     for (const auto& entry : by_tenant) {
         const auto timers = timer_arguments(entry.second.second, "");
-        QUEEN_AWAIT(auto sent,
-                    engine.database.run(kSendNotices(entry.first, entry.second.first, timers)));
+        auto sent =
+            co_await engine.database.run(kSendNotices(entry.first, entry.second.first, timers));
         result = result ? std::move(sent) : result;
         engine.timers.notify_driver_in({});
     }

@@ -88,7 +88,7 @@ Task<Result<std::vector<UnstoredOutput>>> write_output(Engine& engine, std::stri
                              write.source, write.restarts, write.entries, write.bytes, write.json,
                              cipher != nullptr});
     }
-    QUEEN_RETURN(engine.database.run(kWriteOutput(tenant, arguments).owned_by(tenant)));
+    co_return co_await engine.database.run(kWriteOutput(tenant, arguments).owned_by(tenant));
 }
 
 Task<Result<std::vector<OutputPage>>> read_output(Engine& engine, std::string_view tenant,
@@ -106,8 +106,8 @@ Task<Result<std::vector<OutputPage>>> read_output(Engine& engine, std::string_vi
         const Nanoseconds pause = std::max<Nanoseconds>(
             std::clamp<Nanoseconds>((now - start) / 4, kFirstOutputPause, kLongestOutputPause),
             kPausePerPosition * std::ssize(read.positions));
-        QUEEN_AWAIT(waits,
-                    sleep_until(engine.ticker, engine.workers, std::min(now + pause, end), stop));
+        waits =
+            co_await sleep_until(engine.ticker, engine.workers, std::min(now + pause, end), stop);
     }
 }
 

@@ -26,7 +26,7 @@ Task<Result<void>> await_staged_job(Engine& engine, JobName job) {
             co_return Result<void>();
         }
         const SteadyTime next = engine.clock.now() + kStagedPause;
-        QUEEN_AWAIT(waits, sleep_until(engine.ticker, engine.workers, next, std::stop_token()));
+        waits = co_await sleep_until(engine.ticker, engine.workers, next, std::stop_token());
         waits = waits && next < deadline;
     }
     co_return fail(Errc::not_found, "Job not found: it is still staged");

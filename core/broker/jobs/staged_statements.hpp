@@ -31,7 +31,7 @@ Task<Result<Rows>> run_when_relayed(Engine& engine, JobName job, Bind bind) {
         co_return std::move(rows);
     }
     QUEEN_CHECK(await_staged_job(engine, job));
-    QUEEN_RETURN(engine.database.run(bind(StagedId()).owned_by(job.tenant)));
+    co_return co_await engine.database.run(bind(StagedId()).owned_by(job.tenant));
 }
 
 } // namespace queen::broker

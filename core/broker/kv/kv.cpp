@@ -144,12 +144,11 @@ KeyValues::~KeyValues() = default;
 Task<Result<KvOutcome>> KeyValues::apply(std::string_view tenant, std::span<const KvOp> ops) {
     const bool read_only = std::ranges::all_of(ops, &KvOp::is_read);
     if (!read_only && std::ranges::all_of(ops, is_plain_put)) {
-        QUEEN_RETURN(puts_->submit({tenant, ops}, clock_.now() + wait_));
+        co_return co_await puts_->submit({tenant, ops}, clock_.now() + wait_);
     }
     const auto& query = read_only ? kReadKeys : kWriteKeys;
-    QUEEN_AWAIT(
-        auto results,
-        database_.run(query(tenant, encode_ops(ops)).owned_by(tenant).adding(growth_of(ops))));
+    auto results = co_await database_.run(
+        query(tenant, encode_ops(ops)).owned_by(tenant).adding(growth_of(ops)));
     if (results) {
         KvOutcome outcome{.results = std::move(results->of_ops)};
         co_return outcome;

@@ -34,7 +34,7 @@ const Query<void(Text task, std::int64_t fence, bool complete)> kTaskRelease{
 Task<Result<void>> run_guarded(const TaskFunction& function, const TaskLease& lease) {
     try {
         QUEEN_CHECK(lease.check());
-        QUEEN_RETURN(function(lease));
+        co_return co_await function(lease);
     } catch (const std::exception& exception) {
         co_return fail(Errc::internal, exception.what());
     }
@@ -84,17 +84,17 @@ Task<> Scheduler::run(std::stop_token stop) {
     for (Entry& task : tasks_) {
         loops.push_back(poll(task, stop));
     }
-    QUEEN_RUN(when_all(std::move(loops)));
+    co_await when_all(std::move(loops));
 }
 
 Task<> Scheduler::poll(Entry& task, std::stop_token stop) {
     while (!stop.stop_requested()) {
-        QUEEN_RUN(run_if_due(task, stop)); // the next poll retries a failed statement
+        co_await run_if_due(task, stop); // the next poll retries a failed statement
         const SteadyTime earliest = clock_.now() + poll_interval(task.period);
         if (options_.probe != nullptr && task.registered) {
-            QUEEN_RUN(options_.probe->wait_for(task.name, stop));
+            co_await options_.probe->wait_for(task.name, stop);
         }
-        QUEEN_RUN(sleep_until(ticker_, workers_, earliest, stop));
+        co_await sleep_until(ticker_, workers_, earliest, stop);
     }
 }
 
@@ -116,7 +116,7 @@ Task<Result<void>> Scheduler::run_if_due(Entry& task, std::stop_token stop) {
         task.stats.late = claim->late;
     }
     const SteadyTime started = clock_.now();
-    QUEEN_AWAIT(const auto result, run_guarded(task.function, lease));
+    const auto result = co_await run_guarded(task.function, lease);
     const bool interrupted = !result && result.error().code == Errc::shutting_down;
     {
         const std::lock_guard lock(mutex_);
@@ -127,7 +127,7 @@ Task<Result<void>> Scheduler::run_if_due(Entry& task, std::stop_token stop) {
     if (!interrupted && !stop.stop_requested()) {
         log_change(task, result);
     }
-    QUEEN_RETURN(database_.run(kTaskRelease(task.name, claim->fence, !interrupted)));
+    co_return co_await database_.run(kTaskRelease(task.name, claim->fence, !interrupted));
 }
 
 void Scheduler::log_change(Entry& task, const Result<void>& result) const {

@@ -54,7 +54,7 @@ Task<Report> DeadLetterBrowser::list(std::string_view tenant, const DeadLetterFi
                           key_part(selected.task), key_part(selected.error_type),
                           key_part(selected.error), key_part(selected.error_place)}),
         request);
-    QUEEN_RETURN(reads_.share(page.key(), read_page(tenant, filter, page)));
+    co_return co_await reads_.share(page.key(), read_page(tenant, filter, page));
 }
 
 Task<Report> DeadLetterBrowser::read_page(std::string_view tenant, const DeadLetterFilter& filter,

@@ -50,7 +50,7 @@ Task<Result<Offset>> dead_letter_message(Engine& engine, std::string_view tenant
     item.offset = found->offset;
     item.status = AckStatus::dlq;
     item.error = reason.empty() ? "dead-lettered by an operator" : std::move(reason);
-    QUEEN_AWAIT(const auto results, engine.acks.ack(request));
+    const auto results = co_await engine.acks.ack(request);
     if (const AckItemResult& result = results.front(); !result.success) {
         co_return fail(result.cause.value_or(Errc::conflict), result.error);
     }

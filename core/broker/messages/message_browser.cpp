@@ -131,7 +131,7 @@ Task<Report> MessageBrowser::list(std::string_view tenant, const MessageFilter& 
                            ", or the end of the previous page (use after for deeper pages), got " +
                            std::to_string(page.skip));
     }
-    QUEEN_RETURN(reads_.share(page.key(), read_page(tenant, filter, page)));
+    co_return co_await reads_.share(page.key(), read_page(tenant, filter, page));
 }
 
 Task<Report> MessageBrowser::read_page(std::string_view tenant, const MessageFilter& filter,

@@ -78,14 +78,14 @@ Task<> ClusterRoutes::run(std::stop_token stop) {
 
 /// The next round makes up for one that fails.
 Task<SteadyTime> ClusterRoutes::run_round() {
-    QUEEN_AWAIT(const auto turn, turn_.lock());
+    const auto turn = co_await turn_.lock();
     const SteadyTime now = with_.clock.now();
     if (!has_left_) {
         const auto table = with_.sources.table();
         if (now >= next_report_) {
-            QUEEN_RUN(report(table));
+            co_await report(table);
         }
-        QUEEN_AWAIT(const auto exchanged, splits_.run_round(table));
+        const auto exchanged = co_await splits_.run_round(table);
         if (!exchanged && errors_.allow("splits", now)) {
             with_.warn("cannot exchange the counts and stops of splits: " +
                        exchanged.error().message);
@@ -95,7 +95,7 @@ Task<SteadyTime> ClusterRoutes::run_round() {
 }
 
 Task<Result<ClusterRoutes::Others>> ClusterRoutes::announce() {
-    QUEEN_AWAIT(const auto turn, turn_.lock());
+    const auto turn = co_await turn_.lock();
     const auto table = with_.sources.table();
     next_report_ = SteadyTime::min();
     QUEEN_TRY(Others others, report(table));
@@ -104,16 +104,16 @@ Task<Result<ClusterRoutes::Others>> ClusterRoutes::announce() {
 }
 
 Task<Result<void>> ClusterRoutes::leave() {
-    QUEEN_AWAIT(const auto turn, turn_.lock());
+    const auto turn = co_await turn_.lock();
     has_left_ = true;
     QUEEN_CHECK(splits_.store_last_counts(with_.sources.table()));
-    QUEEN_RETURN(with_.database.run(kWithdrawRoutes(with_.process)));
+    co_return co_await with_.database.run(kWithdrawRoutes(with_.process));
 }
 
 Task<Result<bool>> ClusterRoutes::lift(std::string stop) {
-    QUEEN_AWAIT(const auto turn, turn_.lock());
+    const auto turn = co_await turn_.lock();
     QUEEN_TRY(const bool lifted, lift_stop(with_.database, std::move(stop)));
-    QUEEN_RUN(splits_.run_round(with_.sources.table()));
+    co_await splits_.run_round(with_.sources.table());
     co_return lifted;
 }
 

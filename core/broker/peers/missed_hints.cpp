@@ -14,9 +14,9 @@ void MissedHints::missed() {
 }
 
 Task<> MissedHints::resync_when_allowed(PendingJob::Request request) {
-    QUEEN_AWAIT(const auto turn, turn_.lock());
+    const auto turn = co_await turn_.lock();
     const SteadyTime when = std::max(clock_.now(), not_before_);
-    QUEEN_AWAIT(const bool due, sleep_until(ticker_, workers_, when, stop_.get_token()));
+    const bool due = co_await sleep_until(ticker_, workers_, when, stop_.get_token());
     if (!due) {
         co_return;
     }

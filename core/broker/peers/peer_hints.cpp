@@ -131,15 +131,15 @@ std::optional<HintBatch> PeerHints::next_batch() {
 
 /// Applies one batch. The next batch gets a task of its own, behind the work that is queued.
 Task<> PeerHints::apply_next_batch(PendingJob::Request request) {
-    QUEEN_RUN(switch_to(workers_));
-    QUEEN_AWAIT(const auto turn, applier_.lock());
+    co_await switch_to(workers_);
+    const auto turn = co_await applier_.lock();
     request.reset();
     const auto batch = next_batch();
     if (auto next = waiting() > 0 ? pending_apply_.request() : nullptr) {
         spawn(apply_next_batch(std::move(next)));
     }
     if (batch) {
-        QUEEN_RUN(apply(*batch));
+        co_await apply(*batch);
     }
 }
 
@@ -154,7 +154,7 @@ Task<> PeerHints::apply(const HintBatch& batch) {
         for (const std::string& tenant : tenants) {
             if (applied >= kBatchSize) {
                 applied = 0;
-                QUEEN_RUN(switch_to(workers_));
+                co_await switch_to(workers_);
             }
             if (stopped_) {
                 co_return;
@@ -302,11 +302,11 @@ std::optional<PeerHints::QueueName> PeerHints::next_config() {
 
 /// Reads one at a time, so that a peer that reconfigures every queue cannot take all connections.
 Task<> PeerHints::read_next_config(PendingJob::Request request) {
-    QUEEN_AWAIT(const auto turn, reader_.lock());
+    const auto turn = co_await reader_.lock();
     request.reset();
     if (const auto name = next_config()) {
         schedule_config_read(); // before the read, so that an exception cannot strand the rest
-        QUEEN_RUN(read_config(name->first, name->second));
+        co_await read_config(name->first, name->second);
     }
 }
 
@@ -317,7 +317,7 @@ Task<> PeerHints::read_config(const std::string& tenant, const std::string& queu
     query.queue = queue;
     query.group = kQueueModeGroup;
     query.partitions = 1; // only the configuration is needed
-    QUEEN_AWAIT(const auto page, read_page_(std::move(query)));
+    const auto page = co_await read_page_(std::move(query));
     (page ? stats_.config_reads_done : stats_.config_reads_failed).add();
     if (page && page->queue_id.known()) {
         announcer_.configured(tenant, queue, {page->delay, page->window, asked});

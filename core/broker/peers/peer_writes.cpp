@@ -74,7 +74,7 @@ Task<> PeerWrites::run(std::stop_token stop) {
 Task<SteadyTime> PeerWrites::run_round(std::stop_token stop) {
     const SteadyTime now = with_.clock.now();
     if (now >= next_heartbeat_) {
-        QUEEN_AWAIT(const auto sent, with_.database.run(kHeartbeat(process_)));
+        const auto sent = co_await with_.database.run(kHeartbeat(process_));
         next_heartbeat_ = sent ? now + kHeartbeatInterval : now;
     }
     if (interval_.count() == 0) {
@@ -88,13 +88,13 @@ Task<SteadyTime> PeerWrites::run_round(std::stop_token stop) {
     const bool has_peers = with_.probe.may_have(WorkProbe::kPeers);
     others_running_ = false;
     if (has_peers && !watches_.empty()) {
-        QUEEN_RUN(poll());
+        co_await poll();
     }
     if (auto own = with_.announcer.take_unannounced(); others_running_ || !own.empty()) {
-        QUEEN_RUN(exchange_freed(std::move(own)));
+        co_await exchange_freed(std::move(own));
     }
     if (!has_peers) {
-        QUEEN_RUN(with_.probe.wait_for(WorkProbe::kPeers, stop, interval_));
+        co_await with_.probe.wait_for(WorkProbe::kPeers, stop, interval_);
         co_return now;
     }
     co_return now + interval_;
@@ -108,8 +108,8 @@ Task<> PeerWrites::poll() {
         arguments.push_back({tenant, queue, entry.second.since});
         entries.push_back(&entry);
     }
-    QUEEN_AWAIT(const auto rows,
-                with_.database.run(kRecentWrites(process_, arguments, kMaxWrittenPartitions)));
+    const auto rows =
+        co_await with_.database.run(kRecentWrites(process_, arguments, kMaxWrittenPartitions));
     others_running_ = rows && !rows->empty();
     if (others_running_ &&
         std::exchange(repaired_at_, rows->front().repaired_at) != rows->front().repaired_at) {
@@ -127,8 +127,8 @@ Task<> PeerWrites::exchange_freed(Announcer::Unannounced own) {
     for (const auto& [tenant, queue, partition] : own) {
         arguments.push_back({tenant, queue, partition});
     }
-    QUEEN_AWAIT(const auto rows,
-                with_.database.run(kExchangeFreed(process_, arguments, freed_since_)));
+    const auto rows =
+        co_await with_.database.run(kExchangeFreed(process_, arguments, freed_since_));
     if (!rows) {
         co_return;
     }

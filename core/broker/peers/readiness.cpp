@@ -13,7 +13,7 @@ const Query<void()> kPing{"ping",
 
 /// The wait for a connection ends together with the probe, and must not change its error.
 Task<Result<void>> ping(Database& database, const Clock& clock, SteadyTime deadline) {
-    QUEEN_AWAIT(auto result, database.run(kPing().until(deadline)));
+    auto result = co_await database.run(kPing().until(deadline));
     if (!result && clock.now() >= deadline) {
         result.error().code = Errc::timeout;
     }

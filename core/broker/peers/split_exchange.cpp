@@ -84,7 +84,7 @@ Task<Result<void>> SplitExchange::run_round(std::shared_ptr<const Sources::Table
     Result<void> outcome; // An error in one experiment must not hold up the others.
     for (std::size_t i = 0; i < splits.size(); ++i) {
         if (splits[i]->a->experiment) {
-            QUEEN_AWAIT(const auto followed, follow(*splits[i], rows.at(i)));
+            const auto followed = co_await follow(*splits[i], rows.at(i));
             outcome = outcome ? followed : outcome;
         }
     }
@@ -124,7 +124,7 @@ Task<Result<void>> SplitExchange::follow(const Sources::Route& route, const Spli
     }
     if (!row.stopped_at && row.next_pair &&
         *row.next_pair <= schedule.last_complete_pair(row.now)) {
-        QUEEN_RETURN(judge(route, row));
+        co_return co_await judge(route, row);
     }
     if (row.judged_pair != state.judged_pair) {
         QUEEN_TRY(auto stored, read_experiment(database_, experiment.id(), -1));
@@ -199,7 +199,7 @@ Task<Result<void>> SplitExchange::judge(const Sources::Route& route, const Split
 }
 
 Task<Result<bool>> lift_stop(store::Database& database, std::string id) {
-    QUEEN_RETURN(database.run(kLiftStop(id)));
+    co_return co_await database.run(kLiftStop(id));
 }
 
 } // namespace queen::broker

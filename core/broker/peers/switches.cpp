@@ -44,9 +44,9 @@ std::string_view subject_of(SwitchKey key) {
 }
 
 Task<> Switches::reload(PendingJob::Request request) {
-    QUEEN_AWAIT(const auto turn, turn_.lock());
+    const auto turn = co_await turn_.lock();
     request.reset();
-    QUEEN_AWAIT(const auto states, database_.run(kReadSwitches()));
+    const auto states = co_await database_.run(kReadSwitches());
     if (states) {
         apply(*states);
     } else if (!failing_ && options_.log) {
@@ -65,7 +65,7 @@ void Switches::request_reload() {
 
 Task<> Switches::run(std::stop_token stop) {
     for (auto delay = std::min(kFirstReload, options_.interval);; delay = options_.interval) {
-        QUEEN_AWAIT(const bool due, sleep_until(ticker_, workers_, clock_.now() + delay, stop));
+        const bool due = co_await sleep_until(ticker_, workers_, clock_.now() + delay, stop);
         if (!due) {
             co_return;
         }
@@ -74,8 +74,8 @@ Task<> Switches::run(std::stop_token stop) {
 }
 
 Task<Result<void>> Switches::set(SwitchKey key, bool enabled) {
-    QUEEN_AWAIT(const auto turn, turn_.lock());
-    QUEEN_AWAIT(auto stored, database_.run(kStore(switch_of(key).database_key, enabled)));
+    const auto turn = co_await turn_.lock();
+    auto stored = co_await database_.run(kStore(switch_of(key).database_key, enabled));
     if (!stored) {
         request_reload();
         co_return stored;

@@ -92,7 +92,7 @@ AckItem ack_of(const PopState& pop, const ClaimedPartition& batch, Offset offset
 
 Task<Result<void>> send_acks(const PopState& pop, std::vector<AckItem> items) {
     const AckRequest request{pop.request.tenant, pop.request.group, std::move(items)};
-    QUEEN_AWAIT(const auto results, pop.context.options.acknowledge(request));
+    const auto results = co_await pop.context.options.acknowledge(request);
     for (const AckItemResult& result : results) {
         if (!result.success) {
             co_return fail(result.cause.value_or(Errc::transient), result.error);
@@ -121,7 +121,7 @@ Task<Result<void>> hold_back(const PopState& pop, ClaimedPartition& batch,
         item.delay = time;
         item.started = false;
     }
-    QUEEN_RETURN(send_acks(pop, std::move(items)));
+    co_return co_await send_acks(pop, std::move(items));
 }
 
 Task<Result<void>> settle_batch(const PopState& pop, ClaimedPartition& batch) {
@@ -150,7 +150,7 @@ Task<Result<void>> settle_batch(const PopState& pop, ClaimedPartition& batch) {
             items.push_back(ack_of(pop, batch, offset_in(segment, i), AckStatus::completed));
         }
     }
-    QUEEN_RETURN(send_acks(pop, std::move(items)));
+    co_return co_await send_acks(pop, std::move(items));
 }
 
 } // namespace
@@ -169,7 +169,7 @@ bool decrypt_batches(PopState& pop) {
 Task<Result<void>> settle_batches(PopState& pop) {
     Result<void> all;
     for (ClaimedPartition& batch : pop.partitions) {
-        QUEEN_AWAIT(auto settled, settle_batch(pop, batch));
+        auto settled = co_await settle_batch(pop, batch);
         if (!settled) {
             batch.segments.clear();
             all = std::move(settled);

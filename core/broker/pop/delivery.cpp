@@ -34,8 +34,7 @@ Task<> release_batches(PopContext& context, std::string tenant, std::string grou
         ids.push_back(batch.partition_id);
         batch.segments.clear();
     }
-    QUEEN_AWAIT(const auto released,
-                context.database.run(kReleaseUndelivered(ids, group, lease_id)));
+    const auto released = co_await context.database.run(kReleaseUndelivered(ids, group, lease_id));
     for (std::size_t i = 0; released && i < released->size(); ++i) {
         const ClaimedPartition& batch = batches.at((*released)[i] - 1);
         context.activity->pop.given_back.add();

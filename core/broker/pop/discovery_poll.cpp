@@ -20,8 +20,8 @@ Polled poll_part(Poll& poll, std::string queue) {
     part.max_bytes = poll.pop.byte_limit();
     part.memory.emplace(); // the whole pop holds the reservation
     part.loading_until = poll.pop.loading_until;
-    QUEEN_AWAIT(auto outcome,
-                poll.context.paused() ? poll_while_paused(part) : poll_queue(part, true));
+    auto outcome =
+        co_await (poll.context.paused() ? poll_while_paused(part) : poll_queue(part, true));
     poll.pop.loading_until = part.loading_until;
     poll.pop.removed_exhausted = poll.pop.removed_exhausted || part.removed_exhausted;
     poll.pop.info.limited = poll.pop.info.limited || part.info.limited;

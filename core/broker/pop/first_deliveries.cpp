@@ -26,7 +26,7 @@ Task<std::vector<FirstDelivery>> read_first_deliveries(store::Database& database
     if (offsets.empty()) {
         co_return std::vector<FirstDelivery>{};
     }
-    QUEEN_AWAIT(auto found, database.run(kFirstDeliveries(partitions, offsets, group)));
+    auto found = co_await database.run(kFirstDeliveries(partitions, offsets, group));
     co_return std::move(found).value_or(std::vector<FirstDelivery>{});
 }
 
@@ -49,8 +49,8 @@ Task<> date_lost_deliveries(store::Database& database, std::string_view group,
             }
         }
     }
-    QUEEN_AWAIT(const auto found,
-                read_first_deliveries(database, group, std::move(partitions), std::move(offsets)));
+    const auto found =
+        co_await read_first_deliveries(database, group, std::move(partitions), std::move(offsets));
     for (const FirstDelivery& first : found) {
         segments.at(first.index)->first_delivered_at = first.at;
     }

@@ -45,7 +45,7 @@ Task<std::shared_ptr<const KeyedQueue>> KeyedQueues::get(const PopRequest& pop, 
         }
         cached.expires = now + kMaxAge;
     }
-    QUEEN_AWAIT(const auto fresh, read(pop, deadline));
+    const auto fresh = co_await read(pop, deadline);
     const std::lock_guard lock(mutex_);
     Cached& cached = cache_[key];
     cached = fresh.value_or(cached);
@@ -81,7 +81,7 @@ void PollKeys::recount(const Uuid& partition_id) {
 Task<> PollKeys::report_recounts(Database& database, plugin::CandidateSource& source,
                                  plugin::Scope scope, SteadyTime deadline) {
     const std::vector<Uuid> ids = std::exchange(asked_, {});
-    QUEEN_AWAIT(const auto counts, database.run(kRunning(ids, scope.group).until(deadline)));
+    const auto counts = co_await database.run(kRunning(ids, scope.group).until(deadline));
     if (!counts) {
         co_return;
     }

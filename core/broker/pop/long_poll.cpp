@@ -45,12 +45,12 @@ Task<bool> park(const LongPoll& waits, Parking::Place& place, const PollOutcome&
                                            : waits.parking.park(place, sleeper, outcome.next_due,
                                                                 outcome.source_idle);
     if (!parked) { // a wake-up came during the poll
-        QUEEN_RUN(switch_to(waits.workers));
+        co_await switch_to(waits.workers);
         co_return true;
     }
     const std::stop_callback<std::function<void()>> on_gone(client_gone,
                                                             [sleeper] { sleeper->resume(); });
-    QUEEN_RUN(sleep_until(waits.ticker, *sleeper, until, sleeper->woken()));
+    co_await sleep_until(waits.ticker, *sleeper, until, sleeper->woken());
     co_return !waits.parking.leave(place);
 }
 
@@ -63,7 +63,7 @@ Task<Result<LongPoll::End>> LongPoll::run(WaitScope scope, std::optional<SteadyT
     bool held = false;
     for (bool again = false; !client_gone.stop_requested(); again = true) {
         parking.ticket(*place); // before the poll, so that no wake-up is missed
-        QUEEN_AWAIT(const auto polled, poll(again));
+        const auto polled = co_await poll(again);
         // A waiting pop outlasts a failed poll, because a server error ends a client's consumer.
         const PollOutcome outcome = polled.value_or(PollOutcome());
         if (outcome.took || outcome.over) {
@@ -93,7 +93,7 @@ Task<Result<LongPoll::End>> LongPoll::run(WaitScope scope, std::optional<SteadyT
             parking.pass_on(*place); // what is ready may be enough for another pop
         }
         const auto until = std::min(expiry, outcome.hold_until.value_or(expiry));
-        QUEEN_AWAIT(const bool woken, park(*this, *place, outcome, until, client_gone));
+        const bool woken = co_await park(*this, *place, outcome, until, client_gone);
         if (!woken && client_gone.stop_requested()) {
             co_return End::abandoned;
         }

@@ -57,7 +57,7 @@ Task<Result<bool>> PendingProbe::pending(const PopRequest& request, bool recent_
 }
 
 Task<> PendingProbe::run(std::string key, PopRequest request, bool recent_only, Callers callers) {
-    QUEEN_AWAIT(const auto pending, database_.run(probe_of(request, recent_only)));
+    const auto pending = co_await database_.run(probe_of(request, recent_only));
     (!pending   ? counters_.probes_failed
      : *pending ? counters_.probes_pending
                 : counters_.probes_none)

@@ -115,7 +115,7 @@ Task<Result<ClaimResult>> Poll::claim(Task<Result<ClaimResult>> statement) {
         }
     }
     for (const ClaimedPartition& batch : result->exhausted) {
-        QUEEN_RUN(remove_exhausted(batch));
+        co_await remove_exhausted(batch);
     }
     pop.info.conflates = result->conflates;
     pop.info.conflict = result->conflation_conflict;
@@ -147,7 +147,7 @@ Task<> Poll::remove_exhausted(const ClaimedPartition& batch) {
         co_return;
     }
     const Exhausted messages{request.tenant, request.group, pop.lease_id, batch};
-    QUEEN_AWAIT(const auto removed, context.options.remove_exhausted(messages));
+    const auto removed = co_await context.options.remove_exhausted(messages);
     if (removed) {
         pop.removed_exhausted = true;
         context.activity->pop.exhausted.add(batch.messages());

@@ -57,11 +57,11 @@ Polled poll_scope(PopState& pop, bool again) {
 }
 
 Polled poll_past_exhausted(PopState& pop, bool again) {
-    QUEEN_AWAIT(auto outcome, poll_scope(pop, again));
+    auto outcome = co_await poll_scope(pop, again);
     for (int round = 0; std::exchange(pop.removed_exhausted, false) && pop.partitions.empty() &&
                         outcome && round < kMaxExhaustedRounds;
          ++round) {
-        QUEEN_AWAIT(outcome, poll_scope(pop, again));
+        outcome = co_await poll_scope(pop, again);
     }
     co_return outcome;
 }
@@ -72,9 +72,9 @@ void release_memory(PopState& pop) {
 }
 
 Polled poll_once(PopState& pop, bool again) {
-    QUEEN_AWAIT(auto outcome, poll_past_exhausted(pop, again));
+    auto outcome = co_await poll_past_exhausted(pop, again);
     for (int round = 1; decrypt_batches(pop); ++round) {
-        QUEEN_AWAIT(const auto settled, settle_batches(pop));
+        const auto settled = co_await settle_batches(pop);
         if (!settled || !pop.partitions.empty()) {
             outcome = settled ? std::move(outcome) : fail(settled.error());
             break;
@@ -84,7 +84,7 @@ Polled poll_once(PopState& pop, bool again) {
             break;
         }
         release_memory(pop);
-        QUEEN_AWAIT(outcome, poll_past_exhausted(pop, again));
+        outcome = co_await poll_past_exhausted(pop, again);
     }
     if (!outcome) {
         warn_of_failure(pop, outcome.error());
@@ -112,9 +112,9 @@ Task<Result<Delivery>> collect(Delivery delivery, PopState& pop, std::stop_token
     if (pop.request.wait) {
         deadline = pop.deadline;
     }
-    QUEEN_AWAIT(const auto end,
-                pop.context.long_poll.run(wait_scope(pop), deadline, std::move(client_gone),
-                                          [&pop](bool again) { return poll_once(pop, again); }));
+    const auto end =
+        co_await pop.context.long_poll.run(wait_scope(pop), deadline, std::move(client_gone),
+                                           [&pop](bool again) { return poll_once(pop, again); });
     pop.fill.end(pop.context.clock.now());
     if (!end) {
         co_return fail(end.error());
@@ -130,7 +130,7 @@ Task<Result<Delivery>> collect(Delivery delivery, PopState& pop, std::stop_token
     }
     if (pop.request.dates_lost_deliveries &&
         std::ranges::any_of(pop.partitions, has_lost_delivery)) {
-        QUEEN_RUN(date_lost_deliveries(pop.context.database, pop.request.group, pop.partitions));
+        co_await date_lost_deliveries(pop.context.database, pop.request.group, pop.partitions);
     }
     co_return std::move(delivery);
 }
@@ -139,7 +139,7 @@ Task<Result<Delivery>> collect(Delivery delivery, PopState& pop, std::stop_token
 /// its delivery releases whatever it has claimed.
 Task<Result<Delivery>> within(PopContext& context, SteadyTime limit, Task<Result<Delivery>> task) {
     using Reply = Resume<Result<Delivery>>;
-    QUEEN_RETURN(suspend<Result<Delivery>>([&context, &task, limit](const Reply& reply) {
+    co_return co_await suspend<Result<Delivery>>([&context, &task, limit](const Reply& reply) {
         auto running = std::move(task);
         const auto timer = context.ticker.at(limit, [&context, reply] {
             context.workers.post([reply] {
@@ -150,7 +150,7 @@ Task<Result<Delivery>> within(PopContext& context, SteadyTime limit, Task<Result
             context.ticker.cancel(timer);
             reply(std::move(delivery));
         });
-    }));
+    });
 }
 
 /// The lag compares the wall clocks of two machines, so it is only used for metrics.

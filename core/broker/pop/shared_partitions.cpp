@@ -181,7 +181,7 @@ Task<> SharedPartitions::check(std::string key, SteadyTime at) {
             names.push_back(std::move(group.hidden.extract(ids.back()).mapped().name));
         }
     }
-    QUEEN_AWAIT(const auto visible, database_.run(kVisibleIn(ids, of.name)));
+    const auto visible = co_await database_.run(kVisibleIn(ids, of.name));
     const bool give_up = !visible || of.used_at + kIdleTime < clock_.now();
     for (std::size_t i = 0; i < ids.size(); ++i) {
         if (give_up || visible->left.at(i) == milliseconds{0}) {

@@ -72,7 +72,7 @@ public:
 
         if (ready.state == ReadyState::nothing) {
             pop.fill.end(context.clock.now());
-            QUEEN_RETURN(without_candidates(ready));
+            co_return co_await without_candidates(ready);
         }
         // A pop that waits for a fuller batch has already found messages.
         if (ready.state == ReadyState::ask_store && !known_pending_ && !pop.fill.waits()) {
@@ -90,10 +90,10 @@ public:
         }
         if (traits_.keyed && source_->wants_backlog()) {
             const bool contended = ready.partitions > 1;
-            QUEEN_AWAIT(auto queue, context.keyed_queues.get(request, contended, deadline()));
+            auto queue = co_await context.keyed_queues.get(request, contended, deadline());
             keys_.emplace(std::move(queue));
         }
-        QUEEN_RETURN(claim_candidates());
+        co_return co_await claim_candidates();
     }
 
     /// An ack would peek at the source, and must not wait for an isolated one.
@@ -156,19 +156,19 @@ private:
         for (; round_ < kMaxRounds; ++round_) {
             select();
             if (keys_ && keys_->has_recounts()) {
-                QUEEN_RUN(keys_->report_recounts(context.database, *source_, scope(), deadline()));
+                co_await keys_->report_recounts(context.database, *source_, scope(), deadline());
             }
             if (selection_->pick() == Pick::scan) {
-                QUEEN_RETURN(scan(Scan::full));
+                co_return co_await scan(Scan::full);
             }
             if (selection_->loading()) {
                 selection_.reset();
-                QUEEN_RETURN(wait_for_source());
+                co_return co_await wait_for_source();
             }
             if (selection_->pick() == Pick::none || selection_->names().empty()) {
                 selection_.reset();
                 note_selection(false);
-                QUEEN_RETURN(without_candidates(source_->peek(scope())));
+                co_return co_await without_candidates(source_->peek(scope()));
             }
             context.shared.offered(scope(), selection_->names(), !selection_->counts().empty());
             QUEEN_TRY(auto result,
@@ -192,12 +192,12 @@ private:
             if (batch_is_full()) {
                 co_return partial;
             }
-            QUEEN_RETURN(scan(Scan::full));
+            co_return co_await scan(Scan::full);
         }
         if (request.wait && !source_distrusted()) {
             co_return nothing_taken();
         }
-        QUEEN_RETURN(without_candidates(source_->peek(scope())));
+        co_return co_await without_candidates(source_->peek(scope()));
     }
 
     void select() {
@@ -220,7 +220,7 @@ private:
         if (withholds_ && !source_distrusted()) { // the source wakes the pop once it has loaded
             co_return PollOutcome();
         }
-        QUEEN_RETURN(scan(Scan::full));
+        co_return co_await scan(Scan::full);
     }
 
     /// Lets the database find the candidates.
@@ -278,7 +278,7 @@ private:
                 co_return PollOutcome();
             }
         }
-        QUEEN_RETURN(scan(suspect ? Scan::full : Scan::recent));
+        co_return co_await scan(suspect ? Scan::full : Scan::recent);
     }
 
     static Cause cause_of(const std::vector<GroupWatch::Overdue>& overdue, bool source_idle) {
@@ -473,7 +473,7 @@ private:
 
 Polled poll_queue(PopState& pop, bool known_pending) {
     SourcePoll poll(pop, known_pending);
-    QUEEN_AWAIT(auto outcome, poll.run());
+    auto outcome = co_await poll.run();
     poll.finish();
     co_return outcome;
 }

@@ -190,14 +190,14 @@ std::shared_ptr<GroupWatch> StarvationGuard::watch(const std::string& tenant,
 
 Task<> StarvationGuard::audit_while_watched() {
     for (std::size_t per_statement = kGroupsPerStatement;;) {
-        QUEEN_RUN(sleep_until(ticker_, workers_, clock_.now() + interval_));
+        co_await sleep_until(ticker_, workers_, clock_.now() + interval_);
         Watches groups = polling_groups();
         if (groups.empty()) {
             co_return;
         }
         bool failed = false; // the next audit then compares with the last successful one
         while (!groups.empty()) {
-            QUEEN_AWAIT(const auto audited, audit(take_last(groups, per_statement)));
+            const auto audited = co_await audit(take_last(groups, per_statement));
             if (audited || std::exchange(failed, true)) {
                 continue;
             }

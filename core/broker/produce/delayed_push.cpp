@@ -22,7 +22,7 @@ Task<Result<std::vector<TimerVerdict>>> set_timers(Engine& engine, const PushReq
         engine.timers.count_rejected(metrics::TimerRefused::disabled);
         co_return fail(Errc::unavailable, "delayed messages need timers, which are switched off");
     }
-    QUEEN_RETURN(engine.timers.apply(request.tenant, request.producer_sub, ops));
+    co_return co_await engine.timers.apply(request.tenant, request.producer_sub, ops);
 }
 
 /// The first of the items, as many as one statement takes. A statement applies its timers in the
@@ -53,7 +53,7 @@ Task<PushResults> schedule(Engine& engine, PushRequest& request) {
         for (const std::size_t i : items) {
             ops.push_back(timer_for(request.items[i], layout.slots[i].message_id));
         }
-        QUEEN_AWAIT(const auto verdicts, set_timers(engine, request, ops));
+        const auto verdicts = co_await set_timers(engine, request, ops);
         std::vector<Duplicate> duplicates;
         std::vector<PushItemResult*> unresolved;
         for (std::size_t n = 0; n < items.size(); ++n) {
@@ -71,7 +71,7 @@ Task<PushResults> schedule(Engine& engine, PushRequest& request) {
                 unresolved.push_back(&result);
             }
         }
-        QUEEN_AWAIT(auto originals, engine.originals.find(duplicates));
+        auto originals = co_await engine.originals.find(duplicates);
         for (std::size_t n = 0; n < originals.size(); ++n) {
             set_original(*unresolved[n], std::move(originals[n]));
         }
@@ -90,9 +90,9 @@ Task<PushResults> push_with_delays(Engine& engine, PushRequest& request) {
     }
     PushResults stored;
     if (!immediate.items.empty()) {
-        QUEEN_AWAIT(stored, engine.spool.push(immediate));
+        stored = co_await engine.spool.push(immediate);
     }
-    QUEEN_AWAIT(PushResults scheduled, schedule(engine, delayed));
+    PushResults scheduled = co_await schedule(engine, delayed);
 
     PushResults results;
     results.reserve(request.items.size());
@@ -120,7 +120,7 @@ Task<TransactionResult> commit_with_delays(Engine& engine, TransactionRequest& r
             request.timers.push_back(timer_for(delayed[i], layout.slots[i].message_id));
         }
     }
-    QUEEN_AWAIT(TransactionResult result, engine.transactions.run(request));
+    TransactionResult result = co_await engine.transactions.run(request);
     if (result.verdict == TransactionResult::Verdict::committed) {
         const auto stored = std::exchange(result.pushes, {});
         for (std::size_t i = 0, next = 0; i < all.size(); ++i) {

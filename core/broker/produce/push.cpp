@@ -21,9 +21,9 @@ Task<Result<PushResults>> push(Engine& engine, PushRequest& request) {
         QUEEN_CHECK(engine.pending_limits.admit(request));
     }
     if (std::ranges::any_of(request.items, is_delayed)) {
-        QUEEN_RETURN(push_with_delays(engine, request));
+        co_return co_await push_with_delays(engine, request);
     }
-    QUEEN_RETURN(engine.spool.push(request));
+    co_return co_await engine.spool.push(request);
 }
 
 bool is_spooling(const Engine& engine) {

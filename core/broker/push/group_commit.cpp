@@ -92,7 +92,7 @@ GroupCommit::GroupCommit(Dependencies dependencies, Options options)
 Task<PushResults> GroupCommit::store(PushRequest& request) {
     with_.activity.push.requests.add();
     PushJob job(request, ids_, with_.clock.now());
-    QUEEN_RUN(suspend([this, &job](const Resume<void>& resume) {
+    co_await suspend([this, &job](const Resume<void>& resume) {
         if (queue_.add(job, resume)) {
             start_flushes();
             return;
@@ -101,9 +101,9 @@ Task<PushResults> GroupCommit::store(PushRequest& request) {
             job.set_failed(group, kOverloaded);
         }
         resume();
-    }));
+    });
     if (job.has_duplicates()) {
-        QUEEN_RUN(job.read_originals(with_.originals));
+        co_await job.read_originals(with_.originals);
     }
     auto results = job.take_results();
     count(with_.activity, request, results);
@@ -127,7 +127,7 @@ Task<> GroupCommit::run(Flush flush) {
         if (sent.empty()) {
             continue;
         }
-        QUEEN_AWAIT(const auto outcomes, with_.append(sent, flush.mode));
+        const auto outcomes = co_await with_.append(sent, flush.mode);
         suspended = true;
         if (outcomes) {
             std::size_t messages = 0;

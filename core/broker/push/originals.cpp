@@ -85,9 +85,9 @@ Task<std::vector<Result<Original>>> Originals::find(std::span<const Duplicate> d
         reads.push_back(read_messages(duplicates, std::move(entry.second), found));
     }
     if (!reads.empty()) {
-        QUEEN_RUN(when_all(std::move(reads)));
+        co_await when_all(std::move(reads));
     }
-    QUEEN_RUN(read_tasks(duplicates, found));
+    co_await read_tasks(duplicates, found);
     co_return found;
 }
 
@@ -100,7 +100,7 @@ Task<> Originals::read_messages(std::span<const Duplicate> duplicates,
     std::ranges::sort(wanted, {}, [&](std::size_t i) { return position(i).offset; });
     while (!wanted.empty()) {
         const Segments::Position last = position(wanted.back());
-        QUEEN_AWAIT(const auto read, segments_.at(last.partition_id, last.offset));
+        const auto read = co_await segments_.at(last.partition_id, last.offset);
         if (!read) {
             for (const std::size_t i : wanted) {
                 if (names_task(duplicates[i])) {
@@ -146,8 +146,7 @@ Task<> Originals::read_tasks(std::span<const Duplicate> duplicates, Found& found
     if (asked.empty()) {
         co_return;
     }
-    QUEEN_AWAIT(const auto firsts,
-                database_.run(kFirstJobs(ids).owned_by(ids.front().tenant.text)));
+    const auto firsts = co_await database_.run(kFirstJobs(ids).owned_by(ids.front().tenant.text));
     for (std::size_t n = 0; n < asked.size(); ++n) {
         found[asked[n]] = firsts.transform(
             [&](const auto& all) { return original_of(*duplicates[asked[n]].item, all.at(n)); });

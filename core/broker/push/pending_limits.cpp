@@ -40,7 +40,7 @@ Task<> PendingLimits::run(Ticker& ticker, Workers& workers, WorkProbe& probe,
 
 /// @return when the next round starts
 Task<SteadyTime> PendingLimits::run_round(WorkProbe& probe, std::stop_token stop) {
-    QUEEN_AWAIT(const auto refreshed, refresh());
+    const auto refreshed = co_await refresh();
     // The pool reports an outage itself.
     if (!refreshed && refreshed.error().code != Errc::unavailable &&
         refreshed.error().code != Errc::shutting_down) {
@@ -48,7 +48,7 @@ Task<SteadyTime> PendingLimits::run_round(WorkProbe& probe, std::stop_token stop
     }
     const SteadyTime next = clock_.now() + kInterval;
     if (refreshed && !any()) {
-        QUEEN_RUN(probe.wait_for(WorkProbe::kLimits, stop));
+        co_await probe.wait_for(WorkProbe::kLimits, stop);
     }
     co_return next;
 }
@@ -62,12 +62,12 @@ void PendingLimits::report(const std::string& error) {
 
 Task<Result<void>> PendingLimits::refresh() {
     QUEEN_TRY(auto limited, database_.run(kLimitedQueues()));
-    QUEEN_RETURN(count(replace_queues(std::move(limited))));
+    co_return co_await count(replace_queues(std::move(limited)));
 }
 
 Task<Result<void>> PendingLimits::admit(const PushRequest& request) {
     std::vector<std::string> keys;
-    QUEEN_RUN(count(activate(request, keys)));
+    co_await count(activate(request, keys));
     const std::lock_guard lock(mutex_);
     for (const std::string& key : keys) {
         if (const auto found = queues_.find(key); found != queues_.end() && found->second.full) {

@@ -58,7 +58,7 @@ bool PushJob::has_duplicates() const {
 
 Task<> PushJob::read_originals(Originals& originals) {
     const auto duplicates = std::ranges::to<std::vector>(std::views::join(duplicates_));
-    QUEEN_AWAIT(auto found, originals.find(duplicates));
+    auto found = co_await originals.find(duplicates);
     for (std::size_t i = 0; i < found.size(); ++i) {
         const auto item = static_cast<std::size_t>(duplicates[i].item - request_.items.data());
         set_original(results_[item], std::move(found[i]));

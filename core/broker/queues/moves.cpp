@@ -108,7 +108,7 @@ Task<Result<std::int64_t>> move_batch(Engine& engine, const Move& move, Skipped&
             co_return fail(Errc::conflict, std::string(Move::kNoDestination));
         }
     }
-    QUEEN_AWAIT(auto result, engine.transactions.run(batch.transaction));
+    auto result = co_await engine.transactions.run(batch.transaction);
     if (result.verdict != TransactionResult::Verdict::committed) {
         const bool permanent = result.verdict == TransactionResult::Verdict::no_key;
         co_return fail(permanent ? Errc::conflict : Errc::transient, result.error.message);
@@ -122,7 +122,7 @@ Task<> hand_back(Engine& engine, const Move& move, const Skipped& skipped) {
     for (const auto& entry : skipped) {
         request.items.push_back(entry.second);
     }
-    QUEEN_RUN(engine.acks.ack(request));
+    co_await engine.acks.ack(request);
 }
 
 } // namespace
@@ -162,9 +162,9 @@ Task<Result<void>> Moves::adopt() {
 
 /// After any other error the move stays running, and is adopted when its lease has expired.
 Task<> Moves::run(Move move) {
-    QUEEN_AWAIT(const auto result, move_all(move));
+    const auto result = co_await move_all(move);
     if (!result && result.error().code == Errc::conflict) {
-        QUEEN_RUN(engine_.database.run(kUpdate(move.id, 0, "failed", result.error().message)));
+        co_await engine_.database.run(kUpdate(move.id, 0, "failed", result.error().message));
     }
 }
 
@@ -173,7 +173,7 @@ Task<Result<void>> Moves::move_all(Move& move) {
     Skipped skipped;
     for (bool done = move.moved >= move.total;;) {
         if (done && !skipped.empty()) {
-            QUEEN_RUN(hand_back(engine_, move, skipped));
+            co_await hand_back(engine_, move, skipped);
             QUEEN_CHECK(engine_.database.run(kUpdate(move.id, count, Move::kRunning, "")));
             co_return fail(Errc::conflict,
                            "a message was not redriven, so the move needs a destination");
@@ -186,7 +186,7 @@ Task<Result<void>> Moves::move_all(Move& move) {
         }
         if (count > 0 && move.per_second > 0) {
             const auto pause = std::chrono::milliseconds(1s) * count / move.per_second;
-            QUEEN_RUN(sleep_until(ticker_, workers_, engine_.clock.now() + pause));
+            co_await sleep_until(ticker_, workers_, engine_.clock.now() + pause);
             QUEEN_TRY(const bool wanted,
                       engine_.database.run(kUpdate(move.id, 0, Move::kRunning, "")));
             if (!wanted) {

@@ -20,10 +20,10 @@ const Query<std::optional<std::string>(Tenant, Search)> kSearches[] = {
 Task<Report> search_resources(Engine& engine, std::string_view tenant, Resource resource,
                               const Search& search) {
     if (resource == Resource::consumers) {
-        QUEEN_RETURN(search_consumers(engine, tenant, search));
+        co_return co_await search_consumers(engine, tenant, search);
     }
     const auto& query = kSearches[static_cast<std::size_t>(resource)];
-    QUEEN_RETURN(engine.database.run(query(tenant, search)));
+    co_return co_await engine.database.run(query(tenant, search));
 }
 
 } // namespace queen::broker

@@ -241,7 +241,7 @@ Task<Result<bool>> Retention::process_page(WorkList list, const std::vector<Due>
     while (loops.size() < std::min(options_.parallel, page.waiting.size())) {
         loops.push_back(process_entries(page, lease));
     }
-    QUEEN_RUN(when_all(std::move(loops)));
+    co_await when_all(std::move(loops));
     QUEEN_CHECK(page.status);
     if (!page.waiting.empty()) {
         QUEEN_CHECK(lease.check());
@@ -263,7 +263,7 @@ Task<> Retention::process_entries(Page& page, const TaskLease& lease) {
         const SteadyTime started = clock_.now();
         auto next = partitions.size() > 1 ? shared_step(page.list, partitions)
                                           : step(page.list, partitions[0]);
-        QUEEN_AWAIT(const auto progress, std::move(next));
+        const auto progress = co_await next;
         step_duration_.observe(clock_.now() - started);
 
         const std::lock_guard lock(mutex_);

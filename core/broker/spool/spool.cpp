@@ -36,7 +36,7 @@ Task<Result<void>> Spool::start() {
             with_.warn(message);
         }
     }
-    QUEEN_RUN(rules_.refresh());
+    co_await rules_.refresh();
     running_ = true;
     maintenance_changed();
     co_return Result<void>();
@@ -91,12 +91,12 @@ Task<PushResults> Spool::store_or_spool(PushRequest& request) {
     }
     if (must_spool(job)) {
         job.deadline = with_.clock.now() + kDrainWait;
-        QUEEN_AWAIT(const bool finished, enqueue(job));
+        const bool finished = co_await enqueue(job);
         if (finished) {
             co_return std::move(job.results);
         }
     }
-    QUEEN_AWAIT(job.results, with_.store(request));
+    job.results = co_await with_.store(request);
     if (options_.on_outage && running_ && std::ranges::any_of(job.results, is_outage)) {
         // The attempt may have committed. With the same ids, replay then finds duplicates.
         for (std::size_t i = 0; i < job.results.size(); ++i) {
@@ -104,7 +104,7 @@ Task<PushResults> Spool::store_or_spool(PushRequest& request) {
             request.items[i].transaction_id = job.results[i].transaction_id;
         }
         job.deadline = with_.clock.now();
-        QUEEN_RUN(enqueue(job));
+        co_await enqueue(job);
     }
     co_return std::move(job.results);
 }
@@ -174,7 +174,7 @@ void Spool::start_refresh() {
 }
 
 Task<> Spool::refresh() {
-    QUEEN_RUN(rules_.refresh());
+    co_await rules_.refresh();
     post([this] {
         refresh_started_.reset();
         list_is_stale_ = list_is_stale_ && next_refresh_ == SteadyTime{};
@@ -356,8 +356,8 @@ void Spool::replay() {
 }
 
 Task<> Spool::send_replay(PushRequest request) {
-    QUEEN_RUN(switch_to(with_.workers));
-    QUEEN_AWAIT(auto results, with_.store(request));
+    co_await switch_to(with_.workers);
+    auto results = co_await with_.store(request);
     post([this, results = std::move(results)] {
         replay_in_flight_ = false;
         record_replay(replay_->record(results));

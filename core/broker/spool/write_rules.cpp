@@ -19,8 +19,8 @@ const store::Query<std::vector<QueueRow>()> kEncryptedQueues{
 } // namespace
 
 Task<> WriteRules::refresh() {
-    QUEEN_AWAIT(const auto rows,
-                database_.run(kEncryptedQueues().until(clock_.now() + kRefreshInterval)));
+    const auto rows =
+        co_await database_.run(kEncryptedQueues().until(clock_.now() + kRefreshInterval));
     if (!rows) {
         co_return;
     }

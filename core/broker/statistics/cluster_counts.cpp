@@ -41,15 +41,15 @@ Task<> store_cluster_counts(Database& database, Ticker& ticker, Workers& workers
     Delta unconfirmed;
     std::int64_t number = 1;
     for (;;) {
-        QUEEN_AWAIT(const bool running,
-                    sleep_until(ticker, workers, clock.now() + options.interval, stop));
+        const bool running =
+            co_await sleep_until(ticker, workers, clock.now() + options.interval, stop);
         if (unconfirmed.empty()) {
             unconfirmed = take_delta(options, last);
         }
         bool stored = false;
         if (!unconfirmed.empty()) {
-            QUEEN_AWAIT(const auto added,
-                        database.run(kAddCounts(options.process, number, unconfirmed)));
+            const auto added =
+                co_await database.run(kAddCounts(options.process, number, unconfirmed));
             stored = added.has_value();
         }
         if (stored) {

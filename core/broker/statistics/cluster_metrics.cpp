@@ -92,15 +92,15 @@ Task<ClusterMetricsCache::Snapshot> ClusterMetricsCache::get() {
             co_return cached_;
         }
     }
-    QUEEN_AWAIT(const auto loaded, probe_.get());
+    const auto loaded = co_await probe_.get();
     if (!loaded) { // a timeout continues on the ticker's thread, which must not render the page
-        QUEEN_RUN(switch_to(workers_));
+        co_await switch_to(workers_);
     }
     co_return loaded.value_or(nullptr);
 }
 
 Task<Result<ClusterMetricsCache::Snapshot>> ClusterMetricsCache::load(SteadyTime deadline) {
-    QUEEN_AWAIT(const auto text, database_.run(kClusterFigures(kMaxListed).until(deadline)));
+    const auto text = co_await database_.run(kClusterFigures(kMaxListed).until(deadline));
     const Snapshot metrics = text ? parse(*text) : nullptr;
     const std::lock_guard lock(mutex_);
     cached_ = metrics;

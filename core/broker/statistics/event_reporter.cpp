@@ -81,7 +81,7 @@ TaskCounts task_counts_of(const metrics::TaskTable::Line& line) {
 
 Task<> EventReporter::run(std::stop_token stop) {
     const auto round = [](EventReporter* self) -> Task<SteadyTime> {
-        QUEEN_RUN(self->report());
+        co_await self->report();
         co_return self->with_.clock.now() + kInterval;
     };
     return repeat_until_stopped(with_.ticker, with_.workers, with_.clock,
@@ -131,7 +131,7 @@ Task<Result<void>> EventReporter::report_tasks() {
             buckets.push_back({number, bucket.index, 0, bucket.count});
         }
     }
-    QUEEN_RETURN(with_.database.run(kRecordTasks(counts, buckets, dropped)));
+    co_return co_await with_.database.run(kRecordTasks(counts, buckets, dropped));
 }
 
 Task<Result<void>> EventReporter::report_groups() {
@@ -145,11 +145,11 @@ Task<Result<void>> EventReporter::report_groups() {
         counts.push_back(task_counts_of(line));
         counts.back().dead += line.figures.dropped;
     }
-    QUEEN_RETURN(with_.database.run(kRecordGroups(counts)));
+    co_return co_await with_.database.run(kRecordGroups(counts));
 }
 
 Task<Result<void>> EventReporter::report() {
-    QUEEN_AWAIT(const auto turn, turn_.lock());
+    const auto turn = co_await turn_.lock();
     QUEEN_CHECK(report_tasks());
     QUEEN_CHECK(report_groups());
     const std::vector<QueueEvent> events = take_due();
@@ -167,19 +167,19 @@ Task<Result<void>> EventReporter::report() {
                        " tenant=" + event.tenant);
         }
     }
-    QUEEN_RETURN(with_.database.run(kNoteEvents(arguments, errors)));
+    co_return co_await with_.database.run(kNoteEvents(arguments, errors));
 }
 
 Task<Result<std::optional<std::string>>> queue_conditions(Engine& engine, std::string_view tenant,
                                                           std::string_view queue) {
     QUEEN_CHECK(engine.events.report());
-    QUEEN_RETURN(engine.database.run(kQueueConditions(tenant, queue)));
+    co_return co_await engine.database.run(kQueueConditions(tenant, queue));
 }
 
 Task<Result<std::optional<std::string>>> tenant_conditions(Engine& engine,
                                                            std::string_view tenant) {
     QUEEN_CHECK(engine.events.report());
-    QUEEN_RETURN(engine.database.run(kTenantConditions(tenant)));
+    co_return co_await engine.database.run(kTenantConditions(tenant));
 }
 
 } // namespace queen::broker

@@ -67,13 +67,13 @@ Task<Result<Refreshed>> Statistics::join(const TaskLease* lease) {
         run->requested = run->requested || lease == nullptr;
         run->lease = lease;
     }
-    QUEEN_AWAIT(const auto turn, turn_.lock());
+    const auto turn = co_await turn_.lock();
     if (!run->result) { // the first caller of this run does the work
         {
             const std::lock_guard lock(mutex_);
             next_.reset();
         }
-        QUEEN_AWAIT(run->result, recount(*run));
+        run->result = co_await recount(*run);
     }
     co_return *run->result;
 }

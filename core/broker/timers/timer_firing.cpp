@@ -228,7 +228,7 @@ TimerFiring::Operation TimerFiring::run_fire(TimerCall call, Batch& batch, Index
             members.push_back({to_integer(segments.size()), claim.timer.key, claim.token});
         }
     }
-    QUEEN_AWAIT(const auto rows, services_.database.run(kFire(segments, members)));
+    const auto rows = co_await services_.database.run(kFire(segments, members));
     if (!rows) {
         set_state(batch, indexes, State::fire_failed);
         co_return queen::fail(rows.error());
@@ -343,10 +343,10 @@ Task<> TimerFiring::stop() {
     for (const TimerBatch id : held) {
         release(id);
     }
-    QUEEN_RUN(suspend([this](Resume<void> resume) {
+    co_await suspend([this](Resume<void> resume) {
         drained_.emplace(std::move(resume));
         end_task();
-    }));
+    });
 }
 
 bool TimerFiring::begin_task() {
@@ -446,14 +446,14 @@ Task<> TimerFiring::requeue(std::vector<TimerClaim> claims, milliseconds backoff
     }
     const Failure failure{backoff, "requeued", false, INT32_MAX};
     for (bool again = true; again;) {
-        QUEEN_AWAIT(const auto result, services_.database.run(kFail(claims, failure)));
+        const auto result = co_await services_.database.run(kFail(claims, failure));
         const SteadyTime next = services_.clock.now() + kRequeuePause;
         if (!worth_retrying(result) || next >= lease_end || stop_.stop_requested()) {
             break;
         }
         again = (retrying_ += claims.size()) <= kMaxRetrying;
         if (again) { // a stop ends the pause, for one last attempt
-            QUEEN_RUN(sleep_until(services_.ticker, services_.workers, next, stop_.get_token()));
+            co_await sleep_until(services_.ticker, services_.workers, next, stop_.get_token());
         }
         retrying_ -= claims.size();
     }

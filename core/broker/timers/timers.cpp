@@ -93,7 +93,7 @@ Task<Result<void>> check_time_zones(Database& database, std::span<const TimerOp>
     if (zones.empty()) {
         co_return {};
     }
-    QUEEN_AWAIT(auto known, database.run(kUseTimeZones(zones)));
+    auto known = co_await database.run(kUseTimeZones(zones));
     if (!known && known.error().sqlstate == "22023") { // invalid_parameter_value
         co_return fail(Errc::not_found, known.error().message);
     }
@@ -111,9 +111,8 @@ Timers::apply(std::string_view tenant, std::string_view producer, std::span<Time
     QUEEN_CHECK(stage(tenant, ops));
     const auto arguments = timer_arguments(ops, producer);
     for (int attempt = 1;; ++attempt) {
-        QUEEN_AWAIT(
-            auto rows,
-            database_.run(kApply(tenant, arguments).owned_by(tenant).adding(growth_of(ops))));
+        auto rows = co_await database_.run(
+            kApply(tenant, arguments).owned_by(tenant).adding(growth_of(ops)));
         if (rows) {
             QUEEN_TRY(auto verdicts, read_timer_verdicts(*rows, ops.size()));
             notify_driver(verdicts);

@@ -67,14 +67,14 @@ public:
         if (does_nothing(request_)) {
             co_return TransactionResult{};
         }
-        QUEEN_AWAIT(auto batched, owner_.batches_->try_commit(prepared_));
+        auto batched = co_await owner_.batches_->try_commit(prepared_);
         if (!batched) {
             co_return rejection_of(std::move(batched.error()), prepared_);
         }
         if (*batched) {
             co_return finish(**batched);
         }
-        QUEEN_RETURN(run_alone());
+        co_return co_await run_alone();
     }
 
 private:
@@ -82,8 +82,8 @@ private:
     Task<TransactionResult> run_alone() {
         FailedMessages failed;
         for (int races = 0;;) {
-            QUEEN_AWAIT(auto attempt,
-                        commit_alone(parts_.database, *owner_.writer_, prepared_, failed));
+            auto attempt =
+                co_await commit_alone(parts_.database, *owner_.writer_, prepared_, failed);
             if (attempt) {
                 co_return finish(*attempt);
             }
@@ -95,7 +95,7 @@ private:
                 }
             } else if (error.sqlstate == kWantsDeadLetters) {
                 const auto wanted = wanted_messages(error);
-                QUEEN_AWAIT(const auto read, failed.read(parts_.segments, wanted));
+                const auto read = co_await failed.read(parts_.segments, wanted);
                 if (!read) {
                     co_return ended(Verdict::failed, read.error());
                 }
@@ -103,7 +103,7 @@ private:
                        leave_out(existing_jobs(error, prepared_.layout))) {
                 continue;
             } else if (!lost_a_race(error) || ++races == kAttempts) {
-                QUEEN_RETURN(reject(error));
+                co_return co_await reject(error);
             }
         }
     }
@@ -144,8 +144,8 @@ private:
         // statement has not waited for the standby.
         if (result.verdict == Verdict::duplicate || result.verdict == Verdict::kv_conflict ||
             (result.verdict == Verdict::rejected_ack && error.sqlstate != kCycleRejected)) {
-            QUEEN_AWAIT(const auto replicated,
-                        await_replication(parts_.database, store::Lane::ack, request_.tenant));
+            const auto replicated =
+                co_await await_replication(parts_.database, store::Lane::ack, request_.tenant);
             if (!replicated) {
                 co_return ended(Verdict::failed, replicated.error());
             }
@@ -266,10 +266,10 @@ Task<TransactionResult> Transactions::run(TransactionRequest& request) {
         parts_.timers.count_rejected(metrics::TimerRefused::disabled);
         result.verdict = Verdict::timers_disabled;
     } else {
-        QUEEN_AWAIT(const auto staged, parts_.timers.stage(request.tenant, request.timers));
+        const auto staged = co_await parts_.timers.stage(request.tenant, request.timers);
         if (staged) {
             Operation operation(*this, request);
-            QUEEN_AWAIT(result, operation.run());
+            result = co_await operation.run();
             count(parts_.activity.transaction, result.verdict);
         } else {
             result = ended(Verdict::timers_not_staged, staged.error());

@@ -332,7 +332,7 @@ TransactionBatches::try_commit(const PreparedTransaction& transaction) {
         co_return outcome;
     }
     const auto group = std::hash<std::string>()(transaction.request.tenant) % kWaitingGroups;
-    QUEEN_RETURN(waiting_.at(group)->submit(&*member, deadline));
+    co_return co_await waiting_.at(group)->submit(&*member, deadline);
 }
 
 Task<Result<BatchOutcomes>> TransactionBatches::run(bool wait, Members members,
@@ -340,8 +340,8 @@ Task<Result<BatchOutcomes>> TransactionBatches::run(bool wait, Members members,
     Plan plan(members);
     const std::string_view owner =
         wait ? members.front()->transaction->request.tenant : std::string_view("transactions");
-    QUEEN_AWAIT(auto row,
-                parts_.database.run(plan.bind(writer_, wait).owned_by(owner).until(deadline)));
+    auto row =
+        co_await parts_.database.run(plan.bind(writer_, wait).owned_by(owner).until(deadline));
     if (row) {
         co_return plan.read(*row, writer_);
     }

@@ -65,8 +65,8 @@ private:
         QUEEN_CHECK(database_.run(kReportWorkers(reports, kMaxWorkers).until(deadline)));
         if (paid_until + kReportGap > now + kReportBurst && reports.size() < kReportsPerBatch) {
             // Other reports collect while this batch keeps its permit.
-            QUEEN_RUN(sleep_until(ticker_, workers_, now + kReportGap * int{Permits::kMinLimit},
-                                  stopping_));
+            co_await sleep_until(ticker_, workers_, now + kReportGap * int{Permits::kMinLimit},
+                                 stopping_);
         }
         co_return Reports::Outcomes(reports.size(), std::monostate());
     }

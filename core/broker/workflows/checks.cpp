@@ -34,14 +34,14 @@ struct JobChecks {
     SteadyTime busy_until{};
 
     Task<SteadyTime> round() {
-        QUEEN_AWAIT(const auto done, engine.database.run(kDoChecks()));
+        const auto done = co_await engine.database.run(kDoChecks());
         const SteadyTime now = engine.clock.now();
         if (!done && done.error().code == Errc::store_failed) {
             warn("cannot check jobs that have ended: " + done.error().message);
             co_return now + kStaysBusy;
         }
         if (done && done->notices) {
-            QUEEN_AWAIT(const auto relayed, relay_notices(engine));
+            const auto relayed = co_await relay_notices(engine);
             if (!relayed) {
                 warn("cannot enqueue failure notices: " + relayed.error().message);
                 co_return now + kAfterFailedNotices;
@@ -54,7 +54,7 @@ struct JobChecks {
             engine.timers.notify_driver_in({});
         }
         if (now >= busy_until) {
-            QUEEN_RUN(probe.wait_for(WorkProbe::kChecks, stop));
+            co_await probe.wait_for(WorkProbe::kChecks, stop);
         }
         const bool has_more = done && (done->more || done->notices);
         co_return has_more ? now : now + kBusyChecks;
@@ -67,7 +67,7 @@ Task<> run_job_checks(Engine& engine, WorkProbe& probe,
                       std::function<void(const std::string&)> warn, std::stop_token stop) {
     JobChecks checks{engine, probe, warn, stop};
     RepeatedJob job{std::bind_front(&JobChecks::round, &checks), warn, kStaysBusy};
-    QUEEN_RUN(repeat_until_stopped(engine.ticker, engine.workers, engine.clock, job, stop));
+    co_await repeat_until_stopped(engine.ticker, engine.workers, engine.clock, job, stop);
 }
 
 } // namespace queen::broker

@@ -140,13 +140,12 @@ Task<Result<CreatedChildren>> store_children(Engine& engine, std::string_view te
                                              const ChildrenPart& part,
                                              const PackedChildren& packed) {
     for (;;) {
-        QUEEN_AWAIT(const auto stored,
-                    engine.database.run(
-                        kCreateChildren(tenant, step_argument(part.parent), part.list, part.first,
-                                        part.last, unchecked_segments(packed.segments),
-                                        timer_arguments(packed.timers, packed.producer),
-                                        packed.queues, packed.ids)
-                            .owned_by(tenant)));
+        const auto stored = co_await engine.database.run(
+            kCreateChildren(tenant, step_argument(part.parent), part.list, part.first, part.last,
+                            unchecked_segments(packed.segments),
+                            timer_arguments(packed.timers, packed.producer), packed.queues,
+                            packed.ids)
+                .owned_by(tenant));
         if (!stored && stored.error().sqlstate == "QSTP0") { // "status" or "status: error"
             const std::string& text = stored.error().message;
             const std::size_t colon = text.find(": ");

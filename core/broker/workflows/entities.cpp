@@ -59,10 +59,9 @@ Task<Result<StartedMessage>> send_or_start(Engine& engine, JobName job, std::str
         }
         QUEEN_CHECK(engine.timers.stage(timer, 0, encrypts));
         const auto arguments = timer_arguments(timers, start.producer);
-        QUEEN_AWAIT(const auto result,
-                    engine.database.run(kSendOrStart(job.tenant, arguments.front(), topic,
-                                                     message.id, value, cipher != nullptr)
-                                            .owned_by(job.tenant)));
+        const auto result = co_await engine.database.run(
+            kSendOrStart(job.tenant, arguments.front(), topic, message.id, value, cipher != nullptr)
+                .owned_by(job.tenant));
         if (result && *result) {
             co_return announce_start(engine, **result);
         }

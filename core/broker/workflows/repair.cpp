@@ -51,19 +51,19 @@ Task<Result<std::string>> repair_job(Engine& engine, JobName job, const JobRepai
                            "only a dead job takes children, restart and force, and this one is " +
                                found->state + "; retry it without these options, or cancel it");
         }
-        QUEEN_RETURN(mend_waiting_job(engine, job, repair.forget));
+        co_return co_await mend_waiting_job(engine, job, repair.forget);
     }
     if (found->unknown) {
         co_return no_such_step(*found->unknown);
     }
     for (std::size_t i = 0; i < children.size() && found->dead_letter.known(); ++i) {
-        QUEEN_AWAIT(const BulkResult replayed,
-                    engine.replayer.replay_all(job.tenant, children[i].dead_letters, kFailedGroup));
+        const BulkResult replayed =
+            co_await engine.replayer.replay_all(job.tenant, children[i].dead_letters, kFailedGroup);
         if (replayed.error) {
             co_return fail(*replayed.error);
         }
     }
-    QUEEN_RETURN(retry_job(engine, job));
+    co_return co_await retry_job(engine, job);
 }
 
 } // namespace queen::broker

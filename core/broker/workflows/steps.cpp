@@ -124,7 +124,7 @@ public:
         for (std::size_t i = 0; i < requests_.size(); ++i) {
             if (requests_[i].kind == "attempt" && requests_[i].name != kStartRecord &&
                 results_[i].status == "saved") {
-                QUEEN_RUN(count_failure(requests_[i]));
+                co_await count_failure(requests_[i]);
             }
         }
         co_return std::move(results_);
@@ -254,7 +254,7 @@ private:
 Task<Result<std::vector<StepResult>>> write_steps(Engine& engine, std::string_view tenant,
                                                   std::span<const StepRequest> requests) {
     StepBatch batch(engine, tenant, requests);
-    QUEEN_RETURN(batch.run());
+    co_return co_await batch.run();
 }
 
 Task<Result<bool>> signal_job(Engine& engine, JobName job, std::string_view name,

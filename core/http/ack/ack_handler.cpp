@@ -63,7 +63,7 @@ Reply reply_for(const std::vector<AckItemResult>& results) {
 
 Task<> pop_into(std::optional<Result<broker::Delivery>>& delivery, broker::Pop& pops,
                 broker::PopRequest request, std::stop_token stop) {
-    QUEEN_AWAIT(auto popped, pops.pop(std::move(request), std::move(stop)));
+    auto popped = co_await pops.pop(std::move(request), std::move(stop));
     delivery.emplace(std::move(popped));
 }
 
@@ -84,9 +84,8 @@ Response acknowledge_and_pop(Call& call, const broker::AckRequest& request, Body
     }
     broker::Engine& engine = call.engine();
     std::optional<Result<broker::Delivery>> delivery;
-    QUEEN_AWAIT(const auto results,
-                engine.acks.ack_beside(
-                    request, pop_into(delivery, engine.pop, next, stop.get_token()), stop));
+    const auto results = co_await engine.acks.ack_beside(
+        request, pop_into(delivery, engine.pop, next, stop.get_token()), stop);
     Reply reply = reply_for(results);
     reply.body = R"({"results":)" + render(request, results);
     if (reply.status != 200) {
@@ -95,7 +94,7 @@ Response acknowledge_and_pop(Call& call, const broker::AckRequest& request, Body
     }
     // The acks may have freed the only partition with messages. That wakes only a waiting pop.
     if (!next.wait && delivery.value() && delivery.value()->partitions() == 0) {
-        QUEEN_RUN(pop_into(delivery, engine.pop, next, {}));
+        co_await pop_into(delivery, engine.pop, next, {});
     }
     const Reply popped = pop_reply(call, std::move(delivery.value()));
     reply.body += popped.status >= 400 ? R"(,"next":null,"nextError":)" : R"(,"next":)";
@@ -114,12 +113,12 @@ Response acknowledge(Call& call) {
         item.encrypt_result(call.engine().encryption.cipher());
     }
     if (next.given()) {
-        QUEEN_RETURN(acknowledge_and_pop(call, request, next));
+        co_return co_await acknowledge_and_pop(call, request, next);
     }
     if (request.items.empty()) {
         co_return json_reply("[]");
     }
-    QUEEN_AWAIT(const auto results, call.engine().acks.ack(request));
+    const auto results = co_await call.engine().acks.ack(request);
     Reply reply = reply_for(results);
     reply.body = render(request, results);
     co_return reply;
@@ -177,7 +176,7 @@ Response post_lease_changes(Call& call) {
               bad_body(read_lease_changes(call.tenant(), call.parameter("leaseId"),
                                           call.request().body)));
     QUEEN_CHECK(check_acks(call, request.items));
-    QUEEN_AWAIT(const auto results, call.engine().acks.ack(request));
+    const auto results = co_await call.engine().acks.ack(request);
     Reply reply = reply_for(results);
     reply.body.clear();
     json::Writer out(reply.body);

@@ -74,7 +74,8 @@ Response report(Call& call, ReportKind kind, std::int32_t default_limit = kDefau
         QUEEN_CHECK(check_unrestricted(call.identity()));
     }
     QUEEN_TRY(const ReportQuery query, read_query(call, kind, default_limit));
-    QUEEN_RETURN(call.report(broker::analytics_report(call.engine(), call.tenant(), kind, query)));
+    co_return co_await call.report(
+        broker::analytics_report(call.engine(), call.tenant(), kind, query));
 }
 
 Response get_dashboard(Call& call) {
@@ -97,7 +98,7 @@ Response get_pushes(Call& call) {
 Response get_view(Call& call) {
     for (const View& view : kViews) {
         if (view.name == call.parameter("view")) {
-            QUEEN_RETURN(report(call, view.report, view.default_limit));
+            co_return co_await report(call, view.report, view.default_limit);
         }
     }
     co_return error_reply(404, "no_such_route", "Not Found");

@@ -77,15 +77,15 @@ Check check_page(const Call& call, const DeadLetterPage& page) {
     if (page.filter.queue) {
         QUEEN_CHECK(call.queues().check(*page.filter.queue));
     }
-    QUEEN_RETURN(check_dead_letters(call, page.ids));
+    co_return co_await check_dead_letters(call, page.ids);
 }
 
 Response post_bulk_replay(Call& call) {
     broker::Recipients recipients = broker::kFailedGroup;
     QUEEN_TRY(const auto page, bad_body(read_letter_page(call.request().body, &recipients)));
     QUEEN_CHECK(check_page(call, page));
-    QUEEN_AWAIT(const auto result,
-                broker::replay_dead_letters(call.engine(), call.tenant(), page, recipients));
+    const auto result =
+        co_await broker::replay_dead_letters(call.engine(), call.tenant(), page, recipients);
     for (const std::string& group : result.unserved_groups) {
         warn_of_unserved_group(call.check(), group);
     }
@@ -95,7 +95,7 @@ Response post_bulk_replay(Call& call) {
 Response post_bulk_delete(Call& call) {
     QUEEN_TRY(const auto page, bad_body(read_letter_page(call.request().body, nullptr)));
     QUEEN_CHECK(check_page(call, page));
-    QUEEN_AWAIT(const auto result, broker::delete_dead_letters(call.engine(), call.tenant(), page));
+    const auto result = co_await broker::delete_dead_letters(call.engine(), call.tenant(), page);
     co_return bulk_reply(result, "deleted");
 }
 

@@ -24,7 +24,7 @@ Response get_list(Call& call) {
                                                "queue, and after in place of offset");
     }
     QUEEN_TRY(const auto request, read_page_request(page, broker::read_dead_letter_cursor));
-    QUEEN_AWAIT(auto list, call.engine().dead_letters.list(call.tenant(), filter, request));
+    auto list = co_await call.engine().dead_letters.list(call.tenant(), filter, request);
     co_return report_reply(std::move(list));
 }
 
@@ -101,7 +101,7 @@ Response post_replay(Call& call) {
         QUEEN_CHECK(call.queues().check(*target->queue));
     }
     QUEEN_CHECK(check_dead_letters(call, std::span(&*id, 1)));
-    QUEEN_AWAIT(const auto replay, call.engine().replayer.replay(call.tenant(), *id, *target));
+    const auto replay = co_await call.engine().replayer.replay(call.tenant(), *id, *target);
     const std::string letter = to_string(*id);
     co_return replay_reply(call.check(), replay, {{"dlqId", letter}});
 }

@@ -34,7 +34,8 @@ Response post_fetch(Call& call) {
 Response post_changed(Call& call) {
     QUEEN_TRY(const auto entries, read_changed(call.request().body));
     QUEEN_CHECK(check_queues(call, entries, &broker::ChangedEntry::queue));
-    QUEEN_RETURN(call.report(broker::changed_partitions(call.engine(), call.tenant(), entries)));
+    co_return co_await call.report(
+        broker::changed_partitions(call.engine(), call.tenant(), entries));
 }
 
 Response post_positions(Call& call) {
@@ -44,8 +45,8 @@ Response post_positions(Call& call) {
                                         "queues, so entries is required");
     }
     if (!request.entries) {
-        QUEEN_RETURN(
-            call.report(broker::all_group_positions(call.engine(), call.tenant(), request.group)));
+        co_return co_await call.report(
+            broker::all_group_positions(call.engine(), call.tenant(), request.group));
     }
     QUEEN_CHECK(check_queues(call, *request.entries, &broker::NamedPartition::queue));
     QUEEN_TRY(auto body, broker::group_positions(call.engine(), call.tenant(), request.group,

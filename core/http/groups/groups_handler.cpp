@@ -55,15 +55,15 @@ Response get_groups(Call& call) {
     if (limit || page.after) {
         page.limit = std::clamp(limit.value_or(kMaxRows), 1, kMaxRows);
     }
-    QUEEN_RETURN(call.report(broker::list_groups(call.engine(), call.tenant(), page)));
+    co_return co_await call.report(broker::list_groups(call.engine(), call.tenant(), page));
 }
 
 Response get_lagging(Call& call) {
     QUEEN_TRY(const auto seconds, read_number(call.query(), "minLagSeconds", kDefaultLagSeconds, 0,
                                               std::numeric_limits<std::int32_t>::max()));
     QUEEN_TRY(const auto limit, read_number(call.query(), "limit", kMaxRows, 1, kMaxRows));
-    QUEEN_RETURN(
-        call.report(broker::lagging_partitions(call.engine(), call.tenant(), seconds, limit)));
+    co_return co_await call.report(
+        broker::lagging_partitions(call.engine(), call.tenant(), seconds, limit));
 }
 
 Response get_group(Call& call) {
@@ -73,8 +73,8 @@ Response get_group(Call& call) {
     if (named) {
         QUEEN_TRY(queue, read_queue(*named));
     }
-    QUEEN_RETURN(call.report(broker::group_detail(call.engine(), call.tenant(), group, queue),
-                             "Consumer group not found"));
+    co_return co_await call.report(broker::group_detail(call.engine(), call.tenant(), group, queue),
+                                   "Consumer group not found");
 }
 
 Response delete_group(Call& call) {
@@ -129,7 +129,7 @@ Response post_seek(Call& call) {
     }
     seek.to = target->to;
     seek.offset = target->offset;
-    QUEEN_AWAIT(const auto moved, broker::seek_group(call.engine(), call.tenant(), seek));
+    const auto moved = co_await broker::seek_group(call.engine(), call.tenant(), seek);
     if (!moved && moved.error().code == Errc::not_found) {
         co_return unsuccessful(moved.error());
     }

@@ -126,9 +126,8 @@ Task<> JobQueues::warn(Call& call) const {
         if (!used.priority || ++checked > kMaxCheckedQueues) {
             continue;
         }
-        QUEEN_AWAIT(const auto mode,
-                    engine.queue_modes.find(engine.database, call.tenant(), queue,
-                                            QueueMode::unordered, engine.clock.now()));
+        const auto mode = co_await engine.queue_modes.find(
+            engine.database, call.tenant(), queue, QueueMode::unordered, engine.clock.now());
         if (!mode) {
             co_return;
         }

@@ -105,15 +105,16 @@ Response get_jobs(Call& call) {
     QUEEN_TRY(const auto all, call.query().boolean("all"));
     QUEEN_TRY(const auto finished, call.query().boolean("finished"));
     if (finished == true && count == true) {
-        QUEEN_RETURN(call.report(broker::count_all_jobs(call.engine(), page)));
+        co_return co_await call.report(broker::count_all_jobs(call.engine(), page));
     }
     if (all == true && count == true) {
         co_return fail(Errc::invalid_argument, "all cannot be used with count");
     }
     if (all == true || finished == true) {
-        QUEEN_RETURN(call.report(broker::list_all_jobs(call.engine(), page, finished == true)));
+        co_return co_await call.report(
+            broker::list_all_jobs(call.engine(), page, finished == true));
     }
-    QUEEN_RETURN(call.report(broker::list_jobs(call.engine(), page, count == true)));
+    co_return co_await call.report(broker::list_jobs(call.engine(), page, count == true));
 }
 
 Response post_jobs(Call& call) {
@@ -134,9 +135,9 @@ Response get_retrying(Call& call) {
     const broker::JobSelection& selected = page.selection;
     if (count == true || page.after || selected.names_failure() || selected.partition ||
         selected.consumer_group) {
-        QUEEN_RETURN(call.report(broker::search_retrying(call.engine(), page, count == true)));
+        co_return co_await call.report(broker::search_retrying(call.engine(), page, count == true));
     }
-    QUEEN_RETURN(call.report(broker::list_retrying(call.engine(), page)));
+    co_return co_await call.report(broker::list_retrying(call.engine(), page));
 }
 
 /// Without `limit` or `after`, it does every page.
@@ -160,8 +161,8 @@ Response get_failures(Call& call) {
 Response get_task_report(Call& call) {
     QUEEN_TRY(auto queue, read_filter(call.query(), "queue"));
     QUEEN_TRY(const auto minutes, read_number(call.query(), "minutes", 60, 1, 1'440));
-    QUEEN_RETURN(
-        call.report(broker::report_tasks(call.engine(), call.tenant(), std::move(queue), minutes)));
+    co_return co_await call.report(
+        broker::report_tasks(call.engine(), call.tenant(), std::move(queue), minutes));
 }
 
 constexpr Route kManyJobsRoutes[] = {

@@ -111,7 +111,7 @@ Response run(Call& call, Validated<std::vector<KvOp>> ops, Render render) {
     if (!call.engine().switches.kv()) {
         co_return disabled();
     }
-    QUEEN_AWAIT(const auto outcome, call.engine().kv.apply(call.tenant(), *ops));
+    const auto outcome = co_await call.engine().kv.apply(call.tenant(), *ops);
     if (!outcome) {
         co_return store_failure(outcome.error());
     }
@@ -153,7 +153,7 @@ Response write_key(Call& call, KvOp::Kind kind) {
     const std::string_view wanted = *match;
     const std::string_view unwanted = *none_match;
     if (!ops || (wanted.empty() && unwanted.empty()) || !call.engine().switches.kv()) {
-        QUEEN_RETURN(run(call, std::move(ops), single_reply));
+        co_return co_await run(call, std::move(ops), single_reply);
     }
     KvOp& op = ops->front();
     const auto expected = op.expect;
@@ -162,7 +162,7 @@ Response write_key(Call& call, KvOp::Kind kind) {
     read[0].key = op.key;
     op.required = true;
     for (;;) {
-        QUEEN_AWAIT(auto outcome, call.engine().kv.apply(call.tenant(), read));
+        auto outcome = co_await call.engine().kv.apply(call.tenant(), read);
         if (outcome) {
             const BodyObject found(outcome->results.at(0), {"version"});
             const std::int64_t version = parse_int(found["version"].bytes()).value_or(0);
@@ -171,7 +171,7 @@ Response write_key(Call& call, KvOp::Kind kind) {
                 co_return precondition_failed();
             }
             op.expect = version;
-            QUEEN_AWAIT(outcome, call.engine().kv.apply(call.tenant(), *ops));
+            outcome = co_await call.engine().kv.apply(call.tenant(), *ops);
         }
         if (!outcome || !outcome->conflict) {
             co_return outcome ? single_reply(*outcome) : store_failure(outcome.error());
@@ -205,8 +205,8 @@ Response list_keys(Call& call) {
         co_return rejected(request.error());
     }
     call.set_repeatable(true);
-    QUEEN_RETURN(pass_on(
-        call, call.engine().kv.list(call.tenant(), request->page, request->include_expired)));
+    co_return co_await pass_on(
+        call, call.engine().kv.list(call.tenant(), request->page, request->include_expired));
 }
 
 Response locks(Call& call) {
@@ -214,7 +214,7 @@ Response locks(Call& call) {
     if (!ops) {
         co_return rejected(ops.error(), "locks_");
     }
-    QUEEN_RETURN(pass_on(call, call.engine().kv.locks(call.tenant(), *ops)));
+    co_return co_await pass_on(call, call.engine().kv.locks(call.tenant(), *ops));
 }
 
 constexpr Route kKvRoutes[] = {

@@ -92,8 +92,8 @@ Response get_limits(Call& call) {
 }
 
 Response get_top_keys(Call& call) {
-    QUEEN_AWAIT(auto keys,
-                broker::read_top_keys(call.engine(), call.tenant(), call.parameter("queue")));
+    auto keys =
+        co_await broker::read_top_keys(call.engine(), call.tenant(), call.parameter("queue"));
     co_return report_reply(std::move(keys));
 }
 
@@ -106,13 +106,13 @@ Response change_and_report(Call& call, broker::LimitChange change) {
     }
     QUEEN_CHECK(
         broker::change_limits(call.engine(), call.tenant(), call.parameter("queue"), change));
-    QUEEN_RETURN(report_limits(call, scanned));
+    co_return co_await report_limits(call, scanned);
 }
 
 Response put_override(Call& call) {
     QUEEN_TRY(auto values, bad_body(read_override(call.request().body)));
     broker::LimitChange change{"set", std::string(call.parameter("key")), std::move(values)};
-    QUEEN_RETURN(change_and_report(call, std::move(change)));
+    co_return co_await change_and_report(call, std::move(change));
 }
 
 Response delete_override(Call& call) {
@@ -122,7 +122,7 @@ Response delete_override(Call& call) {
 Response put_weight(Call& call) {
     QUEEN_TRY(auto values, bad_body(read_weight(call.request().body)));
     broker::LimitChange change{"set_weight", std::string(call.parameter("key")), std::move(values)};
-    QUEEN_RETURN(change_and_report(call, std::move(change)));
+    co_return co_await change_and_report(call, std::move(change));
 }
 
 Response delete_weight(Call& call) {
@@ -140,7 +140,7 @@ Response delete_hold(Call& call) {
 Response post_unthrottle(Call& call) {
     QUEEN_TRY(auto key, bad_body(read_throttled_key(call.request().body)));
     broker::LimitChange change{"unthrottle", std::move(key)};
-    QUEEN_RETURN(change_and_report(call, std::move(change)));
+    co_return co_await change_and_report(call, std::move(change));
 }
 
 constexpr Route kLimitRoutes[] = {

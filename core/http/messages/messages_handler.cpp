@@ -41,7 +41,7 @@ Response get_messages(Call& call) {
         }
     }
     QUEEN_TRY(const auto request, read_page_request(page, broker::read_message_cursor));
-    QUEEN_AWAIT(auto list, call.engine().messages.list(call.tenant(), filter, request));
+    auto list = co_await call.engine().messages.list(call.tenant(), filter, request);
     co_return report_reply(std::move(list));
 }
 
@@ -72,7 +72,7 @@ Task<Result<broker::MessageAddress>> allowed_address(const Call& call) {
 
 Response get_message(Call& call) {
     QUEEN_TRY(const auto address, allowed_address(call));
-    QUEEN_AWAIT(auto message, call.engine().messages.find(call.tenant(), address));
+    auto message = co_await call.engine().messages.find(call.tenant(), address);
     co_return report_reply(std::move(message), "Message not found");
 }
 
@@ -133,8 +133,8 @@ Result<std::optional<broker::Recipients>> read_to_group(std::string_view text) {
 Response post_retry(Call& call) {
     QUEEN_TRY(const auto address, allowed_address(call));
     QUEEN_TRY(const auto recipients, bad_body(read_to_group(call.request().body)));
-    QUEEN_AWAIT(const auto replay,
-                call.engine().replayer.replay_newest(call.tenant(), address, recipients));
+    const auto replay =
+        co_await call.engine().replayer.replay_newest(call.tenant(), address, recipients);
     const std::string partition = to_string(address.partition_id);
     co_return replay_reply(call.check(), replay,
                            {{"partitionId", partition}, {"transactionId", address.transaction_id}});

@@ -64,7 +64,7 @@ Response pop(Call& call) {
         client_gone = source.get_token();
         call.exchange().watch([source] { source.request_stop(); });
     }
-    QUEEN_AWAIT(auto delivery, call.engine().pop.pop(std::move(request), std::move(client_gone)));
+    auto delivery = co_await call.engine().pop.pop(std::move(request), std::move(client_gone));
     co_return pop_reply(call, std::move(delivery));
 }
 

@@ -100,7 +100,7 @@ Response post_push(Call& call) {
     QUEEN_CHECK(check_queues(call, request.items, &broker::PushItem::queue));
     const JobQueues jobs(request.items);
     if (!jobs.empty() && !broker::is_spooling(call.engine())) {
-        QUEEN_AWAIT(const auto tracked, jobs.require_tracking(call));
+        const auto tracked = co_await jobs.require_tracking(call);
         const bool may_spool = !tracked && call.services().settings.spool.on_outage &&
                                rule_for(tracked.error().code).status >= 500;
         if (!tracked && !may_spool) {
@@ -108,13 +108,13 @@ Response post_push(Call& call) {
         }
     }
     request.producer_sub = call.subject();
-    QUEEN_AWAIT(auto pushed, broker::push(call.engine(), request));
+    auto pushed = co_await broker::push(call.engine(), request);
     if (!pushed && pushed.error().code == Errc::overloaded) {
         co_return queue_full(pushed.error());
     }
     QUEEN_TRY(const auto results, std::move(pushed));
     if (!jobs.empty() && results.front().status == broker::PushStatus::queued) {
-        QUEEN_RUN(jobs.warn(call));
+        co_await jobs.warn(call);
     }
     Reply reply = response_for(results);
     reply.body = render(request.items, results);

@@ -151,7 +151,7 @@ Response delete_queue(Call& call) {
     // rejects keep_deleted, which must not fail the deletion.
     QUEEN_TRY(const auto record, broker::read_queue_record(call.engine(), call.tenant(), queue));
     if (record && record->version > 0) {
-        QUEEN_RUN(broker::keep_deleted(call.engine(), call.tenant(), queue));
+        co_await broker::keep_deleted(call.engine(), call.tenant(), queue);
     }
     QUEEN_TRY(const bool existed, broker::delete_queue(call.engine(), call.tenant(), queue));
     std::string body;
@@ -205,7 +205,7 @@ Result<std::string> read_purged_key(std::string_view body) {
 /// It has its own route, so that a request that loses its key cannot purge the whole queue.
 Response post_purge_key(Call& call) {
     QUEEN_TRY(auto key, bad_body(read_purged_key(call.request().body)));
-    QUEEN_RETURN(purge_and_report(call, std::move(key)));
+    co_return co_await purge_and_report(call, std::move(key));
 }
 
 Response post_remove_waiting(Call& call) {
@@ -221,11 +221,12 @@ Response get_job_counts(Call& call) {
     const auto queue = call.parameter("queue");
     QUEEN_TRY(const auto named, call.query().text("group"));
     if (!named) {
-        QUEEN_RETURN(call.report(broker::count_queue_jobs(call.engine(), call.tenant(), queue)));
+        co_return co_await call.report(
+            broker::count_queue_jobs(call.engine(), call.tenant(), queue));
     }
     QUEEN_TRY(const auto group, read_group(*named));
-    QUEEN_RETURN(
-        call.report(broker::count_group_messages(call.engine(), call.tenant(), queue, group)));
+    co_return co_await call.report(
+        broker::count_group_messages(call.engine(), call.tenant(), queue, group));
 }
 
 /// Whether the client asks for the statistics of the last refresh instead of a live count.
@@ -240,14 +241,15 @@ Result<bool> wants_cached(const Query& query) {
 
 Response get_queues(Call& call) {
     QUEEN_TRY(const bool cached, wants_cached(call.query()));
-    QUEEN_RETURN(call.report(cached ? broker::cached_queues(call.engine(), call.tenant())
-                                    : broker::list_queues(call.engine(), call.tenant())));
+    co_return co_await call.report(cached ? broker::cached_queues(call.engine(), call.tenant())
+                                          : broker::list_queues(call.engine(), call.tenant()));
 }
 
 Response get_overview(Call& call) {
     QUEEN_TRY(const bool cached, wants_cached(call.query()));
-    QUEEN_RETURN(call.report(cached ? broker::cached_overview(call.engine(), call.tenant())
-                                    : broker::resources_overview(call.engine(), call.tenant())));
+    co_return co_await call.report(cached
+                                       ? broker::cached_overview(call.engine(), call.tenant())
+                                       : broker::resources_overview(call.engine(), call.tenant()));
 }
 
 Response get_namespaces(Call& call) {
@@ -276,13 +278,13 @@ Result<PartitionPage> read_partition_page(const Query& query) {
 
 Response get_detail(Call& call) {
     QUEEN_TRY(const auto page, read_partition_page(call.query()));
-    QUEEN_RETURN(call.report(
-        broker::queue_detail(call.engine(), call.tenant(), call.parameter("queue"), page)));
+    co_return co_await call.report(
+        broker::queue_detail(call.engine(), call.tenant(), call.parameter("queue"), page));
 }
 
 Response get_options(Call& call) {
-    QUEEN_AWAIT(auto options,
-                broker::read_queue_options(call.engine(), call.tenant(), call.parameter("queue")));
+    auto options =
+        co_await broker::read_queue_options(call.engine(), call.tenant(), call.parameter("queue"));
     co_return report_reply(std::move(options));
 }
 
@@ -294,13 +296,13 @@ Response get_encryption(Call& call) {
 
 Response get_sizes(Call& call) {
     QUEEN_TRY(const auto page, read_partition_page(call.query()));
-    QUEEN_RETURN(call.report(
-        broker::queue_sizes(call.engine(), call.tenant(), call.parameter("queue"), page)));
+    co_return co_await call.report(
+        broker::queue_sizes(call.engine(), call.tenant(), call.parameter("queue"), page));
 }
 
 Response get_conditions(Call& call) {
-    QUEEN_RETURN(call.report(
-        broker::queue_conditions(call.engine(), call.tenant(), call.parameter("queue"))));
+    co_return co_await call.report(
+        broker::queue_conditions(call.engine(), call.tenant(), call.parameter("queue")));
 }
 
 Response get_all_conditions(Call& call) {
@@ -317,8 +319,8 @@ Response get_depth(Call& call) {
         QUEEN_CHECK(check_fit(call.tenant(), queue, *group, {}));
     }
     QUEEN_TRY(const auto page, read_partition_page(call.query()));
-    QUEEN_RETURN(
-        call.report(broker::queue_depth(call.engine(), call.tenant(), queue, group, page)));
+    co_return co_await call.report(
+        broker::queue_depth(call.engine(), call.tenant(), queue, group, page));
 }
 
 constexpr Route kResourceRoutes[] = {

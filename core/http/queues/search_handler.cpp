@@ -70,8 +70,8 @@ Response get_matches(Call& call) {
     if (list->resource == Resource::partitions && !search.queue) {
         co_return fail(Errc::invalid_argument, "queue is required");
     }
-    QUEEN_RETURN(call.report(
-        broker::search_resources(call.engine(), call.tenant(), list->resource, search)));
+    co_return co_await call.report(
+        broker::search_resources(call.engine(), call.tenant(), list->resource, search));
 }
 
 constexpr Route kSearchRoutes[] = {

@@ -61,7 +61,7 @@ Task<std::optional<auth::Identity>> identity_of(const Request& request,
     const auto token = field ? auth::token_of(*field) : std::string_view();
     auto identity = verifier.verify(token);
     if (!identity && identity.error() == auth::Refusal::unknown_key) {
-        QUEEN_RUN(verifier.await_keys(workers));
+        co_await verifier.await_keys(workers);
         identity = verifier.verify(token);
     }
     if (!identity) {

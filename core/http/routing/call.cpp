@@ -65,7 +65,7 @@ Result<void> Call::admit_large_response() const {
 Task<Result<Call::LargeRead>> Call::admit_large_read(std::int64_t bytes) const {
     constexpr std::int64_t kCopies = 2; // the rows and the values, and then those and the response
     LargeRead room;
-    QUEEN_AWAIT(room.turn, services_.large_reads->lock());
+    room.turn = co_await services_.large_reads->lock();
     if (ResponseBudget* budget = services_.responses) {
         room.charge = budget->try_charge(kCopies * bytes);
         if (!room.charge) {
@@ -130,7 +130,7 @@ Result<void> Call::check_query() {
 Response Call::report(Task<broker::Report> read, std::string_view missing) {
     set_repeatable(true);
     auto key = broker::SharedReads::key({tenant(), request_.path, request_.query, request_.body});
-    QUEEN_AWAIT(auto json, engine().reads.share(std::move(key), std::move(read)));
+    auto json = co_await engine().reads.share(std::move(key), std::move(read));
     co_return report_reply(std::move(json), missing);
 }
 

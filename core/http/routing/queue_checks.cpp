@@ -26,7 +26,8 @@ Check check_found(const Call& call, QueueLookup::Names lookup) {
 }
 
 Check check_partitions(const Call& call, std::vector<Uuid> ids) {
-    QUEEN_RETURN(check_found(call, call.engine().queue_lookup.of_partitions(call.tenant(), ids)));
+    co_return co_await check_found(call,
+                                   call.engine().queue_lookup.of_partitions(call.tenant(), ids));
 }
 
 Check allow() {
@@ -78,7 +79,7 @@ Check check_leases(const Call& call, std::vector<std::string> ids) {
     if (!call.queues().limited() || ids.empty()) {
         co_return {};
     }
-    QUEEN_RETURN(check_found(call, call.engine().queue_lookup.of_leases(call.tenant(), ids)));
+    co_return co_await check_found(call, call.engine().queue_lookup.of_leases(call.tenant(), ids));
 }
 
 Check check_lease(const Call& call, Uuid id) {

@@ -77,18 +77,18 @@ void Routes::handle(Request request, std::shared_ptr<Exchange> exchange) {
 
 Task<> Routes::serve(std::unique_ptr<Call> call, const Route& route,
                      std::vector<std::string> segments) {
-    QUEEN_RUN(switch_to(services_.workers));
+    co_await switch_to(services_.workers);
     Result<Reply> response;
     try {
         auto admission = access_.admit(call->request(), segments, &route);
         if (admission.unknown_key) {
-            QUEEN_RUN(services_.verifier->await_keys(services_.workers));
+            co_await services_.verifier->await_keys(services_.workers);
             admission = access_.admit(call->request(), segments, &route);
         }
         if (auto rejection = admit(*call, route, std::move(admission))) {
             response = std::move(*rejection);
         } else {
-            QUEEN_AWAIT(response, route.handle(*call));
+            response = co_await route.handle(*call);
         }
     } catch (const std::exception& exception) {
         Poco::Logger::get("http").error("request failed method=" + call->request().method +

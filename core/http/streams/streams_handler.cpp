@@ -94,7 +94,7 @@ Response post_cycle(Call& call) {
     request.producer_sub = call.subject();
     request.cycle = std::move(body.cycle);
     QUEEN_CHECK(check_transaction(call, request));
-    QUEEN_AWAIT(const auto result, call.engine().transactions.run(request));
+    const auto result = co_await call.engine().transactions.run(request);
     if (result.verdict == Verdict::failed) {
         co_return fail(result.error);
     }

@@ -29,12 +29,12 @@ Response get_readiness(Call& call) {
     if (const auto& disk_full = call.services().disk_full; disk_full && disk_full()) {
         co_return not_ready("disk_full");
     }
-    QUEEN_AWAIT(const auto ready, call.engine().readiness.check());
+    const auto ready = co_await call.engine().readiness.check();
     co_return ready ? json_reply(R"({"status":"ready"})") : not_ready(reason_for(ready.error()));
 }
 
 Response get_health(Call& call) {
-    QUEEN_AWAIT(const auto ready, call.engine().readiness.check());
+    const auto ready = co_await call.engine().readiness.check();
     std::string body;
     json::Writer writer(body);
     writer.begin_object().key("status").string(ready ? "healthy" : "unhealthy");

@@ -48,8 +48,7 @@ Response auth_me(Call& call) {
     if (verifier == nullptr) {
         co_return json_reply(render_me(kSlug, "admin", kDefaultTenant, call.tenant(), true));
     }
-    QUEEN_AWAIT(const auto identity,
-                identity_of(call.request(), *verifier, call.services().workers));
+    const auto identity = co_await identity_of(call.request(), *verifier, call.services().workers);
     if (!identity) {
         co_return error_reply(401, "auth_required", "auth_required");
     }

@@ -27,7 +27,7 @@ Response get_metrics(Call& call) {
 Response get_prometheus(Call& call) {
     Reply reply;
     reply.content_type = metrics::Page::kContentType;
-    QUEEN_AWAIT(reply.body, call.services().prometheus());
+    reply.body = co_await call.services().prometheus();
     co_return uncached(std::move(reply));
 }
 

@@ -148,7 +148,7 @@ Response post_kv_timers(Call& call) {
     for (const Change& change : changes) {
         QUEEN_CHECK(call.engine().switches.set(change.key, change.enabled));
     }
-    QUEEN_RETURN(get_kv_timers(call));
+    co_return co_await get_kv_timers(call);
 }
 
 Response get_shared_state(Call& call) {

@@ -32,7 +32,7 @@ Response get_freeze(Call& call) {
 template <bool frozen>
 Response set_freeze(Call& call) {
     QUEEN_CHECK(broker::set_tenant_frozen(call.engine(), call.tenant(), frozen));
-    QUEEN_RETURN(get_freeze(call));
+    co_return co_await get_freeze(call);
 }
 
 constexpr Route kTenantRoutes[] = {

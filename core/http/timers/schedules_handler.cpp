@@ -124,12 +124,12 @@ Response get_schedules(Call& call) {
     QUEEN_TRY(const auto text, read_filter(call.query(), "search"));
     if (page.after) {
         QUEEN_TRY(const auto after, read_schedule_cursor(*page.after));
-        QUEEN_AWAIT(auto rest, broker::list_schedules(call.engine(), call.tenant(), queue, text,
-                                                      page.limit, after));
+        auto rest = co_await broker::list_schedules(call.engine(), call.tenant(), queue, text,
+                                                    page.limit, after);
         co_return report_reply(std::move(rest));
     }
-    QUEEN_AWAIT(auto list, broker::list_schedules(call.engine(), call.tenant(), queue, text,
-                                                  page.limit, page.offset));
+    auto list = co_await broker::list_schedules(call.engine(), call.tenant(), queue, text,
+                                                page.limit, page.offset);
     co_return report_reply(std::move(list));
 }
 

@@ -88,11 +88,11 @@ Response change_timers(Call& call) {
     }
     const JobQueues jobs({}, *ops);
     QUEEN_CHECK(jobs.require_tracking(call));
-    QUEEN_AWAIT(const auto verdicts, timers.apply(call.tenant(), call.subject(), *ops));
+    const auto verdicts = co_await timers.apply(call.tenant(), call.subject(), *ops);
     if (!verdicts) {
         co_return count_and_reject(call, timer_refusal(verdicts.error()));
     }
-    QUEEN_RUN(jobs.warn(call));
+    co_await jobs.warn(call);
     constexpr std::size_t kBytesPerResult = 256; // a guess
     Reply reply;
     reply.body.reserve(ops->size() * kBytesPerResult);
@@ -128,8 +128,8 @@ Response cancel_timer(Call& call) {
         co_return bad_request("timers_bad_txn", txn.error().message);
     }
     op.transaction_id = *txn;
-    QUEEN_AWAIT(const auto verdicts,
-                call.engine().timers.apply(call.tenant(), call.subject(), std::span(&op, 1)));
+    const auto verdicts =
+        co_await call.engine().timers.apply(call.tenant(), call.subject(), std::span(&op, 1));
     if (!verdicts) {
         co_return timer_failure(verdicts.error());
     }
@@ -161,7 +161,7 @@ Response peek_timer(Call& call) {
     if (auto rejection = reject_key(key)) {
         co_return std::move(*rejection);
     }
-    QUEEN_AWAIT(const auto timer, call.engine().timers.peek(call.tenant(), queue, key));
+    const auto timer = co_await call.engine().timers.peek(call.tenant(), queue, key);
     if (!timer) {
         co_return timer_failure(timer.error());
     }
@@ -210,8 +210,8 @@ Response count_timers(Call& call) {
     if (!prefix) {
         co_return std::move(prefix.error());
     }
-    QUEEN_AWAIT(const auto count,
-                call.engine().timers.count(call.tenant(), call.parameter("queue"), *prefix));
+    const auto count =
+        co_await call.engine().timers.count(call.tenant(), call.parameter("queue"), *prefix);
     co_return count ? json_reply(R"({"count":)" + std::to_string(*count) + "}")
                     : timer_failure(count.error());
 }
@@ -264,7 +264,7 @@ Response list_timers(Call& call) {
     const Query& query = call.query();
     const auto mode = query.text("mode").transform([](auto given) { return given.value_or(""); });
     if (mode && *mode == "count") {
-        QUEEN_RETURN(count_timers(call));
+        co_return co_await count_timers(call);
     }
     if (!mode || !(mode->empty() || *mode == "list")) {
         co_return bad_request("timers_read_mode_unknown", "mode must be list or count");
@@ -276,8 +276,8 @@ Response list_timers(Call& call) {
                               (after ? limit.error() : after.error()).message);
     }
     const auto queue = call.parameter("queue");
-    QUEEN_AWAIT(const auto page, call.engine().timers.list(call.tenant(), queue, *after,
-                                                           limit->value_or(kDefaultTimers)));
+    const auto page = co_await call.engine().timers.list(call.tenant(), queue, *after,
+                                                         limit->value_or(kDefaultTimers));
     co_return page ? page_reply(queue, *page, after->by_due) : timer_failure(page.error());
 }
 

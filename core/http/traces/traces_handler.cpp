@@ -86,14 +86,15 @@ Result<TracePage> read_trace_page(const Call& call) {
 
 Response get_names(Call& call) {
     QUEEN_TRY(const TracePage page, read_trace_page(call));
-    QUEEN_RETURN(call.report(broker::trace_names(call.engine(), call.tenant(), page)));
+    co_return co_await call.report(broker::trace_names(call.engine(), call.tenant(), page));
 }
 
 Response get_by_name(Call& call) {
     const auto name = call.parameter("name");
     QUEEN_CHECK(check_name("name", name));
     QUEEN_TRY(const TracePage page, read_trace_page(call));
-    QUEEN_RETURN(call.report(broker::traces_by_name(call.engine(), call.tenant(), name, page)));
+    co_return co_await call.report(
+        broker::traces_by_name(call.engine(), call.tenant(), name, page));
 }
 
 Response get_of_message(Call& call) {
@@ -102,8 +103,8 @@ Response get_of_message(Call& call) {
     const auto id = call.parameter("transactionId");
     QUEEN_CHECK(check_transaction_id("transactionId", id));
     QUEEN_TRY(const TracePage page, read_trace_page(call));
-    QUEEN_RETURN(
-        call.report(broker::traces_of_message(call.engine(), call.tenant(), partition, id, page)));
+    co_return co_await call.report(
+        broker::traces_of_message(call.engine(), call.tenant(), partition, id, page));
 }
 
 constexpr Route kTraceRoutes[] = {

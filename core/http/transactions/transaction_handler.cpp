@@ -194,7 +194,7 @@ Response post_transaction(Call& call) {
         !valid) {
         co_return invalid(TransactionRefusal{valid.error()});
     }
-    QUEEN_AWAIT(const auto allowed, check_transaction(call, body->request));
+    const auto allowed = co_await check_transaction(call, body->request);
     if (!allowed) {
         co_return allowed.error().code == Errc::forbidden
             ? invalid(403, "forbidden", allowed.error().message)
@@ -202,7 +202,7 @@ Response post_transaction(Call& call) {
     }
     const JobQueues jobs(body->request.pushes, body->request.timers);
     if (!jobs.empty()) {
-        QUEEN_AWAIT(const auto tracked, jobs.require_tracking(call));
+        const auto tracked = co_await jobs.require_tracking(call);
         if (!tracked) {
             co_return tracked.error().code == Errc::invalid_argument
                 ? invalid(TransactionRefusal{tracked.error()})
@@ -216,9 +216,9 @@ Response post_transaction(Call& call) {
     auto commit = std::ranges::any_of(body->request.pushes, broker::is_delayed)
                       ? broker::commit_with_delays(call.engine(), body->request)
                       : call.engine().transactions.run(body->request);
-    QUEEN_AWAIT(const auto result, std::move(commit));
+    const auto result = co_await commit;
     if (!jobs.empty() && result.verdict == Verdict::committed) {
-        QUEEN_RUN(jobs.warn(call));
+        co_await jobs.warn(call);
     }
     if (result.verdict == Verdict::timers_not_staged) {
         call.engine().timers.count_rejected(timer_refusal(result.error).why);

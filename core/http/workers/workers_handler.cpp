@@ -110,8 +110,8 @@ Response post_worker(Call& call) {
 Response get_workers(Call& call) {
     QUEEN_TRY(const PageQuery page, read_page(call.query(), 100));
     QUEEN_TRY(const auto queue, read_filter(call.query(), "queue"));
-    QUEEN_AWAIT(auto list,
-                broker::list_workers(call.engine(), call.tenant(), queue, page.limit, page.offset));
+    auto list =
+        co_await broker::list_workers(call.engine(), call.tenant(), queue, page.limit, page.offset);
     co_return report_reply(std::move(list));
 }
 

@@ -100,10 +100,10 @@ Response get_steps(Call& call) {
         const auto render = [&](const broker::ReplayListing& replay) {
             return render_replay(replay, call.queues());
         };
-        QUEEN_RETURN(read_within_budget(call, read, render));
+        co_return co_await read_within_budget(call, read, render);
     }
     const auto read = std::bind_front(broker::read_steps, std::ref(call.engine()), job, uid, false);
-    QUEEN_RETURN(read_within_budget(call, read, render_steps));
+    co_return co_await read_within_budget(call, read, render_steps);
 }
 
 Response get_children(Call& call) {
@@ -127,7 +127,7 @@ Response get_children(Call& call) {
     const auto render = [&](std::span<const broker::Child> children) {
         return render_children(children, static_cast<std::size_t>(limit), call.queues());
     };
-    QUEEN_RETURN(read_within_budget(call, read, render));
+    co_return co_await read_within_budget(call, read, render);
 }
 
 constexpr Route kStepRoutes[] = {

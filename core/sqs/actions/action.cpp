@@ -14,7 +14,7 @@ std::string Call::url_of(std::string_view queue_name) const {
 
 Task<Result<QueuePtr>> Call::find_queue(std::string_view name) const {
     QUEEN_CHECK(allowed.check(name));
-    QUEEN_RETURN(queues.find(tenant, name));
+    co_return co_await queues.find(tenant, name);
 }
 
 const Action* find_action(std::string_view name) {

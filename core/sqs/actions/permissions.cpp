@@ -73,14 +73,14 @@ Response add_permission(Call& call) {
                 "arn:aws:iam::", ":root");
     add_strings(statement, "Action", actions, "SQS:");
     statement.add_string("Resource", arn_of(call.region, call.queue->name));
-    QUEEN_RETURN(update_policy(call, label, &statement));
+    co_return co_await update_policy(call, label, &statement);
 }
 
 Response remove_permission(Call& call) {
     Input input(call.input);
     const auto label = input.required("Label");
     QUEEN_CHECK(input.status());
-    QUEEN_RETURN(update_policy(call, label, nullptr));
+    co_return co_await update_policy(call, label, nullptr);
 }
 
 constexpr Action kPermissionActions[] = {

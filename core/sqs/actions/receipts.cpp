@@ -66,7 +66,7 @@ Task<> extend_later_deliveries(Call& call, const broker::AckRequest& first,
     if (positions.empty()) {
         co_return;
     }
-    QUEEN_AWAIT(auto results, call.engine.acks.ack(request));
+    auto results = co_await call.engine.acks.ack(request);
     for (std::size_t i = 0; i < positions.size(); ++i) {
         acks[positions[i]] = std::move(results[i]);
     }
@@ -87,9 +87,9 @@ Task<ApiResult<Results>> acknowledge(Call& call, Entries entries) {
     if (request.items.empty()) {
         co_return results;
     }
-    QUEEN_AWAIT(auto acks, call.engine.acks.ack(request));
+    auto acks = co_await call.engine.acks.ack(request);
     if (status == AckStatus::extend && !call.queue->is_fifo()) {
-        QUEEN_RUN(extend_later_deliveries(call, request, acks));
+        co_await extend_later_deliveries(call, request, acks);
     }
     auto next = acks.begin();
     for (std::size_t i = 0; i < results.size(); ++i) {

@@ -185,9 +185,8 @@ Task<> set_first_receive(Call& call, std::vector<Received>& messages) {
             offsets.push_back(message.receipt.offset);
         }
     }
-    QUEEN_AWAIT(const auto found,
-                broker::read_first_deliveries(call.engine.database, kQueueModeGroup,
-                                              std::move(partitions), std::move(offsets)));
+    const auto found = co_await broker::read_first_deliveries(
+        call.engine.database, kQueueModeGroup, std::move(partitions), std::move(offsets));
     for (const broker::FirstDelivery& first : found) {
         redelivered.at(first.index)->system_attributes[std::string(kFirstReceive)] =
             std::to_string(since_epoch<milliseconds>(first.at).count());
@@ -201,7 +200,7 @@ Task<bool> restart_timeouts(Call& call, const Options& options,
     for (const Received& message : messages) {
         request.items.push_back(extension_of(message.receipt, options.visibility));
     }
-    QUEEN_AWAIT(const auto results, call.engine.acks.ack(request));
+    const auto results = co_await call.engine.acks.ack(request);
     co_return std::ranges::all_of(results,
                                   [](const auto& ack) { return ack.success && !ack.noop; });
 }
@@ -215,8 +214,7 @@ Task<> record_attempt(Call& call, const Options& options, const std::vector<Rece
         entry.add_string("group", message.group);
         entry.add_number("attempt", message.attempt);
     }
-    QUEEN_RUN(
-        put_state(call.engine, call.tenant, options.attempt_key, record, kDeduplicationWindow));
+    co_await put_state(call.engine, call.tenant, options.attempt_key, record, kDeduplicationWindow);
 }
 
 /// The messages of an earlier receive with the same attempt id, if all are still in flight.
@@ -235,7 +233,7 @@ Task<Result<std::vector<Received>>> repeat_attempt(Call& call, const Options& op
         co_return messages;
     }
     // The ack also proves that the partitions are the tenant's.
-    QUEEN_AWAIT(const bool in_flight, restart_timeouts(call, options, messages));
+    const bool in_flight = co_await restart_timeouts(call, options, messages);
     if (!in_flight) {
         messages.clear();
     }
@@ -259,15 +257,15 @@ Response receive_message(Call& call) {
     if (messages.empty()) {
         QUEEN_TRY(messages, take_messages(call, options));
         if (!messages.empty() && !options.attempt_key.empty()) {
-            QUEEN_RUN(record_attempt(call, options, messages));
+            co_await record_attempt(call, options, messages);
         }
     }
     if (options.wants(kFirstReceive)) {
-        QUEEN_RUN(set_first_receive(call, messages));
+        co_await set_first_receive(call, messages);
     }
     if (!messages.empty() && options.visibility.count() == 0) {
         // A lease lasts at least a second. If ending it fails, the messages come back then.
-        QUEEN_RUN(restart_timeouts(call, options, messages));
+        co_await restart_timeouts(call, options, messages);
     }
     Value output;
     Value& list = output.add("Messages", Value::Kind::list);

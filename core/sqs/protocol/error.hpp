@@ -77,12 +77,6 @@ struct ApiError {
 template <class T>
 using ApiResult = std::expected<T, ApiError>;
 
-/// Lets QUEEN_TRY take an ApiResult.
-template <class T>
-detail::Ready<ApiResult<T>> operator co_await(ApiResult<T>& result) noexcept {
-    return {{}, &result};
-}
-
 ApiError no_such_queue();
 ApiError missing_parameter(std::string_view name);
 /// "Value V for parameter NAME is invalid. Reason: REASON"

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 using test::Started;
 
 Task<Result<int>> later(Workers& workers, Result<int> value) {
-    QUEEN_RUN(switch_to(workers));
+    co_await switch_to(workers);
     co_return value;
 }
 
@@ -26,7 +26,7 @@ Task<Result<int>> sum(Workers& workers, Result<int> first, Result<int> second) {
 }
 
 Task<int> throwing(Workers& workers) {
-    QUEEN_RUN(switch_to(workers));
+    co_await switch_to(workers);
     throw std::runtime_error("thrown");
 }
 
@@ -45,6 +45,20 @@ Task<> hold(std::shared_ptr<int> value, Task<> until) {
     ++*value;
 }
 
+struct Pair {
+    std::shared_ptr<int> first, second;
+};
+
+Task<long> owners_later(Workers& workers, const Pair& pair, std::function<void()> /*captures*/) {
+    co_await switch_to(workers);
+    co_return pair.first.use_count();
+}
+
+/// Older compilers copied such temporaries bit by bit, or destroyed them twice.
+Task<long> await_with_temporaries(Workers& workers, const std::shared_ptr<int>& value, bool both) {
+    co_return co_await owners_later(workers, {value, both ? value : nullptr}, [copy = value] {});
+}
+
 class Tasks : public testing::Test {
 protected:
     test::ManualClock clock;
@@ -61,6 +75,16 @@ TEST_F(Tasks, TryAssignsValuesAndReturnsTheFirstError) {
     EXPECT_EQ(workers.run_all(), 2u);
     EXPECT_EQ(good.result(), 3);
     EXPECT_EQ(late.result().error().code, Errc::timeout);
+}
+
+TEST_F(Tasks, TemporariesLastUntilTheAwaitEndsAndAreDestroyedOnce) {
+    const auto value = std::make_shared<int>();
+    for (const bool both : {false, true}) {
+        const Started task(await_with_temporaries(workers, value, both));
+        workers.run_all();
+        EXPECT_EQ(task.result(), both ? 4 : 3);
+        EXPECT_EQ(value.use_count(), 1);
+    }
 }
 
 TEST_F(Tasks, AnExceptionReachesTheCaller) {

@@ -7,7 +7,7 @@ function(broken_reseed name from to)
     ENVIRONMENT "RC_PARAMS=seed=1 max_success=20000 max_size=60")
 endfunction()
 
-broken_reseed(starts_inside_the_call "QUEEN_RUN(switch_to(workers_));" "")
+broken_reseed(starts_inside_the_call "co_await switch_to(workers_);" "")
 broken_reseed(continues_after_close " && !closed()" "")
 broken_reseed(keeps_its_slot "--stats_.walking;" "")
 broken_reseed(runs_too_many "stats_.walking < options_.parallel" "true")

@@ -41,7 +41,7 @@ struct PushParts {
 
 /// Keeps the request alive while it is being stored.
 inline Task<PushResults> store_request(GroupCommit& commits, PushRequest request) {
-    QUEEN_RETURN(commits.store(request));
+    co_return co_await commits.store(request);
 }
 
 } // namespace queen::broker

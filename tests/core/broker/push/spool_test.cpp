@@ -75,7 +75,7 @@ protected:
         return 1;
     }
     Task<> push_into(Response response, PushRequest request) {
-        QUEEN_AWAIT(*response, spool_->push(request));
+        *response = co_await spool_->push(request);
     }
 
     /// The first letter of an id names its queue and partition.
