@@ -14,3 +14,8 @@ function(queen_library name)
     target_sources(queen_${name} PRIVATE $<TARGET_OBJECTS:queen_${name}_cold>)
   endif()
 endfunction()
+
+# queen_optimize_less(<target>...): for code that no message passes through. -O1 compiles faster.
+function(queen_optimize_less)
+  set_target_properties(${ARGN} PROPERTIES QUEEN_KIND cold)
+endfunction()
