@@ -2,21 +2,16 @@
 
 #include "check.hpp"
 #include "model/names.hpp"
+#include "model/polling.hpp"
+#include "settings/settings.hpp"
 
 #include <algorithm>
 
 namespace queen::conformance {
 namespace {
 
-using namespace std::chrono_literals;
-
-// The broker's defaults.
-constexpr auto kAuditInterval = 30s;
-constexpr auto kWithholdLimit = 10min;
-constexpr auto kPollInterval = 1s;
-constexpr auto kRetryPause = 10ms;
-constexpr std::uint32_t kRounds = 4;
-constexpr std::size_t kReseedPage = 10'000;
+constexpr settings::PopSettings kDefaults;
+constexpr Nanoseconds kAuditInterval = polling::audit_interval(kDefaults.starvation_limit);
 
 } // namespace
 
@@ -105,7 +100,8 @@ void SimulatedBroker::run_reseeds() {
         std::span rest(all);
         bool wants_more = true;
         do {
-            const auto page = rest.first(std::min(rest.size(), kReseedPage));
+            const auto page =
+                rest.first(std::min<std::size_t>(rest.size(), polling::kReseedPartitions));
             wants_more = source_->reseed_page(scope_, ticket, page);
             for (const plugin::ReseedRow& row : page) {
                 report_priority(queue_.key_of(row.partition));
@@ -179,9 +175,9 @@ SimulatedBroker::pop(std::string_view consumer, std::int64_t batch, std::int64_t
     }
     if (jobs.empty() && queue_.waiting() > 0) {
         const plugin::Readiness ready = source_->peek(scope_);
-        poll_at_ = std::min(
-            {poll_at_, now() + kPollInterval,
-             ready.state == plugin::ReadyState::ready ? now() + kRetryPause : ready.next_due});
+        poll_at_ = std::min({poll_at_, now() + kDefaults.backoff_max,
+                             ready.state == plugin::ReadyState::ready ? now() + polling::kRetryPause
+                                                                      : ready.next_due});
     }
     return jobs;
 }
@@ -200,10 +196,10 @@ std::vector<SimulatedBroker::Job> SimulatedBroker::pop_overdue(bool source_idle,
         const SteadyTime until =
             withholds_ ? source_->withheld_until(scope_, name) : SteadyTime::min();
         const bool excused = until > now() - kAuditInterval &&
-                             now() - std::max(served, delivered_at_) < kWithholdLimit;
+                             now() - std::max(served, delivered_at_) < kDefaults.withhold_limit;
         if (served < audited_at_ && !excused && (until <= now() || may_release)) {
             offers.add_counted(name, 0, 1);
-            next_release_ = until > now() ? now() + kWithholdLimit : next_release_;
+            next_release_ = until > now() ? now() + kDefaults.withhold_limit : next_release_;
         }
     }
     if (offers.list.empty()) {
@@ -234,10 +230,11 @@ std::vector<SimulatedBroker::Job> SimulatedBroker::pop_offered(std::string_view 
         take.slots = static_cast<std::uint64_t>(slots_);
         take.weights_version = weights_.version();
     }
-    for (; take.round < kRounds; ++take.round) {
+    for (; take.round < polling::kMaxRounds; ++take.round) {
+        const std::uint64_t usual = (rules.keyed ? 2U : 8U) * take.partitions;
         take.limit = take.round > 0
-                         ? 256U
-                         : std::clamp((rules.keyed ? 2U : 8U) * take.partitions, 16U, 256U);
+                         ? polling::kMaxCandidates
+                         : std::clamp(usual, polling::kMinCandidates, polling::kMaxCandidates);
         offers_.list.clear();
         offers_.counted = false;
         plugin::Selection selection = source_->take(take, offers_);

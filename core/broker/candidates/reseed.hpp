@@ -16,6 +16,7 @@
 #include "broker/cache_pruner.hpp"
 #include "broker/candidates/reseed_pages.hpp"
 #include "broker/candidates/sources.hpp"
+#include "model/polling.hpp"
 
 #include <deque>
 #include <mutex>
@@ -33,11 +34,11 @@ namespace queen::broker {
 class Reseeder {
 public:
     struct Options {
-        std::size_t parallel = 128;       ///< their pages are read in shared statements
-        std::size_t waiting = 20'000;     ///< a few times the rings of a large broker (guess)
-        std::int32_t partitions = 10'000; ///< that a page examines; part of the plugin API
-        std::uint32_t pages = 10'000;     ///< of one scan
-        std::int64_t gone = 1'000;        ///< deleted partitions per page; see above
+        std::size_t parallel = 128;   ///< their pages are read in shared statements
+        std::size_t waiting = 20'000; ///< a few times the rings of a large broker (guess)
+        std::int32_t partitions = polling::kReseedPartitions; ///< that a page examines
+        std::uint32_t pages = 10'000;                         ///< of one scan
+        std::int64_t gone = 1'000; ///< deleted partitions per page; see above
         /// Called after a source was told to forget a queue.
         std::function<void(std::string_view tenant, std::string_view queue)> forgot;
         /// Takes a partition that a limit holds, in place of the source.

@@ -2,6 +2,7 @@
 #include "base/task.hpp"
 #include "base/workers.hpp"
 #include "broker/claims/backlog.hpp"
+#include "model/polling.hpp"
 
 #include <chrono>
 #include <functional>
@@ -24,7 +25,7 @@ struct ReseedKey {
 struct ReseedQuery {
     std::string tenant, queue, group;
     std::chrono::milliseconds window{0}; ///< only partitions written this recently; 0: all
-    std::int32_t partitions = 10'000;    ///< how many the page examines
+    std::int32_t partitions = polling::kReseedPartitions; ///< how many the page examines
     ReseedKey after;
     bool backlog = false; ///< also read the backlogs
 };

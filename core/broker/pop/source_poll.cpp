@@ -3,6 +3,7 @@
 #include "broker/candidates/counted_source.hpp"
 #include "broker/candidates/selection.hpp"
 #include "broker/pop/gathering_poll.hpp"
+#include "model/polling.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -13,13 +14,6 @@ namespace {
 using plugin::Pick;
 using plugin::ReadyState;
 
-/// How often one poll asks the source while its candidates turn out to be empty.
-constexpr std::uint32_t kMaxRounds = 4;
-constexpr std::uint64_t kMinCandidates = 16;
-constexpr std::uint64_t kMaxCandidates = 256;
-/// The pause after an empty poll when the source offers more. It bounds the cost of a source whose
-/// candidates never hold anything.
-constexpr std::chrono::milliseconds kRetryPause{10};
 /// A source's wait for windowBuffer counts only if the setting was read this recently.
 constexpr std::chrono::seconds kMaxSettingsAge{30};
 
@@ -50,7 +44,7 @@ public:
         }
 
         plugin::Readiness ready = peek();
-        for (std::uint32_t round = 0; round < kMaxRounds && pop.watch; ++round) {
+        for (std::uint32_t round = 0; round < polling::kMaxRounds && pop.watch; ++round) {
             const bool idle =
                 ready.state == ReadyState::nothing || pop.watch->source_found_nothing();
             auto overdue = take_overdue(idle);
@@ -153,7 +147,7 @@ private:
 
     /// Asks the source for candidates and claims among them, until a claim takes something.
     Polled claim_candidates() {
-        for (; round_ < kMaxRounds; ++round_) {
+        for (; round_ < polling::kMaxRounds; ++round_) {
             select();
             if (keys_ && keys_->has_recounts()) {
                 co_await keys_->report_recounts(context.database, *source_, scope(), deadline());
@@ -357,7 +351,7 @@ private:
         const auto partitions = static_cast<std::uint32_t>(
             spreads ? std::min(size.partitions, size.batch) : size.partitions);
         const std::uint64_t usual =
-            std::max(std::uint64_t{spreads ? 2U : 8U} * partitions, kMinCandidates);
+            std::max(std::uint64_t{spreads ? 2U : 8U} * partitions, polling::kMinCandidates);
         return {.scope = scope(),
                 .round = round_,
                 .partitions = partitions,
@@ -366,7 +360,8 @@ private:
                 .messages = conflates_ || spreads ? std::numeric_limits<std::uint64_t>::max()
                                                   : static_cast<std::uint64_t>(size.batch),
                 // Later rounds ask for more, so that many stale candidates do not hide a good one.
-                .limit = round_ > 0 ? kMaxCandidates : std::min(usual, kMaxCandidates),
+                .limit =
+                    round_ > 0 ? polling::kMaxCandidates : std::min(usual, polling::kMaxCandidates),
                 .consumer = request.consumer_id,
                 .batch = static_cast<std::uint64_t>(size.batch),
                 .unordered = traits_.unordered && !conflates_,
@@ -380,8 +375,9 @@ private:
             return *parked;
         }
         const auto ready = source_->peek(scope());
-        return {.next_due = ready.state == ReadyState::ready ? context.clock.now() + kRetryPause
-                                                             : ready.next_due};
+        return {.next_due = ready.state == ReadyState::ready
+                                ? context.clock.now() + polling::kRetryPause
+                                : ready.next_due};
     }
 
     /// Reports the verdicts to the source, and notes whether the group is registered.
@@ -399,7 +395,7 @@ private:
         }
         if (selection_) {
             note_selection(!result.partitions.empty() || result.full_for ||
-                           round_ + 1 < kMaxRounds);
+                           round_ + 1 < polling::kMaxRounds);
             selection_->settle(result, request.auto_ack, claimed_at);
             selection_.reset();
         }

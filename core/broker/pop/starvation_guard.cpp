@@ -3,6 +3,7 @@
 #include "base/await.hpp"
 #include "base/json/json.hpp"
 #include "model/names.hpp"
+#include "model/polling.hpp"
 #include "store/database.hpp"
 
 #include <algorithm>
@@ -102,7 +103,7 @@ void GroupWatch::note_claim(const ClaimResult& result, std::vector<Overdue> over
         next_release_ = SteadyTime::min();
     }
     for (auto taken = overdue.rbegin(); taken != overdue.rend(); ++taken) {
-        if (std::ranges::count(result.states, taken->name, &CandidateState::partition) == 0) {
+        if (!std::ranges::contains(result.states, taken->name, &CandidateState::partition)) {
             overdue_.push_back(std::move(*taken));
         }
     }
@@ -164,7 +165,8 @@ StarvationGuard::StarvationGuard(store::Database& database, Parking& parking, Wo
                                  Ticker& ticker, const Clock& clock, Nanoseconds limit,
                                  Nanoseconds withhold_limit, Warn warn)
     : database_(database), parking_(parking), workers_(workers), ticker_(ticker), clock_(clock),
-      interval_(limit / 2), withhold_limit_(withhold_limit), warn_(std::move(warn)) {}
+      interval_(polling::audit_interval(limit)), withhold_limit_(withhold_limit),
+      warn_(std::move(warn)) {}
 
 std::shared_ptr<GroupWatch> StarvationGuard::watch(const std::string& tenant,
                                                    const std::string& queue,
