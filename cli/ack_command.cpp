@@ -38,7 +38,7 @@ Result<Exit> ack(Session& session) {
     std::vector<std::string> ids(arguments.words().begin() + 1, arguments.words().end());
     ids.resize(std::max<std::size_t>(ids.size(), 1));
     const std::string status = arguments.text("status", "completed");
-    if (std::find(kStatuses.begin(), kStatuses.end(), status) == kStatuses.end()) {
+    if (!std::ranges::contains(kStatuses, status)) {
         return fail(Errc::invalid_argument,
                     "--status " + status + ": must be completed, failed, retry, dlq or postponed");
     }

@@ -1,6 +1,7 @@
 #include "cli/arguments.hpp"
 
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "settings/values.hpp"
 
 #include <Poco/Util/OptionException.h>
@@ -111,9 +112,8 @@ Result<std::int64_t> Arguments::whole(std::string_view name, std::int64_t fallba
     }
     const auto number = settings::parse_whole(found->second);
     if (!number || *number < min || *number > max) {
-        return usage("--" + std::string(name) + " " + settings::shown(found->second) +
-                     ": must be a whole number from " + std::to_string(min) + " to " +
-                     std::to_string(max));
+        return usage(formatted("--{} {}: must be a whole number from {} to {}", name,
+                               settings::shown(found->second), min, max));
     }
     return *number;
 }

@@ -108,7 +108,7 @@ std::vector<std::string> names_of(json::Value sources) {
     for (std::size_t i = 0; i < sources.size(); ++i) {
         const json::Value stats = sources.at(i)["stats"];
         for (std::size_t j = 0; j < stats.size(); ++j) {
-            if (std::find(names.begin(), names.end(), stats.key_at(j)) == names.end()) {
+            if (!std::ranges::contains(names, stats.key_at(j))) {
                 names.emplace_back(stats.key_at(j));
             }
         }

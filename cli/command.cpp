@@ -1,6 +1,7 @@
 #include "cli/command.hpp"
 
 #include "auth/verifier.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text_input.hpp"
 #include "cli/job_search.hpp"
 #include "cli/text_table.hpp"
@@ -57,10 +58,10 @@ Result<std::string> token_of(const Session& session) {
     token.erase(token.find_last_not_of(kBlanks) + 1);
     if (token.size() > auth::kMaxTokenBytes) {
         return fail(Errc::invalid_argument,
-                    "the token is longer than " + std::to_string(auth::kMaxTokenBytes) + " bytes");
+                    formatted("the token is longer than {} bytes", auth::kMaxTokenBytes));
     }
     // Else it could end the field and begin another one.
-    if (std::any_of(token.begin(), token.end(), [](char c) { return c <= ' ' || c > '~'; })) {
+    if (std::ranges::any_of(token, [](char c) { return c <= ' ' || c > '~'; })) {
         return fail(Errc::invalid_argument, "the token contains invalid characters; allowed: one "
                                             "line of letters, digits, '.', '-', '_'");
     }

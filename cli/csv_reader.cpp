@@ -1,6 +1,7 @@
 #include "cli/csv_reader.hpp"
 
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "cli/messages.hpp"
 #include "settings/values.hpp"
 
@@ -159,9 +160,8 @@ Result<std::optional<CsvReader::Row>> CsvReader::read_row() {
     };
     const bool first = !std::exchange(has_rows_, true);
     if (fields_.size() < header_.size() || used_size(fields_) > header_.size()) {
-        const std::string problem =
-            "has " + std::to_string(fields_.size()) + " fields, but the header in line " +
-            std::to_string(header_line_) + " has " + std::to_string(header_.size());
+        const std::string problem = formatted("has {} fields, but the header in line {} has {}",
+                                              fields_.size(), header_line_, header_.size());
         if (first) { // the header is probably a title
             return stop("the row " + problem + "; " + kHeaderHint);
         }
@@ -182,8 +182,7 @@ Result<std::optional<CsvReader::Row>> CsvReader::read_row() {
 }
 
 std::unexpected<Error> CsvReader::stop(const std::string& problem) const {
-    return fail(Errc::invalid_argument,
-                "stopped at line " + std::to_string(record_line_) + ": " + problem);
+    return fail(Errc::invalid_argument, formatted("stopped at line {}: {}", record_line_, problem));
 }
 
 } // namespace queen::ctl

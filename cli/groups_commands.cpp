@@ -1,3 +1,4 @@
+#include "base/text/formatted.hpp"
 #include "cli/command.hpp"
 #include "cli/json_text.hpp"
 #include "cli/safeguards.hpp"
@@ -121,8 +122,9 @@ std::string describe_dropped(json::Value deletion) {
     if (messages == 0) {
         return "";
     }
-    return "\nunfinished messages dropped for this group: " + std::to_string(messages) +
-           (replays == 0 ? ""
+    return formatted("\nunfinished messages dropped for this group: {}{}", messages,
+                     replays == 0
+                         ? ""
                          : "\nreplayed dead letters among them, which no other group receives: " +
                                std::to_string(replays));
 }

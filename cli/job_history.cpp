@@ -1,5 +1,6 @@
 #include "cli/job_history.hpp"
 
+#include "base/text/formatted.hpp"
 #include "cli/json_text.hpp"
 #include "cli/selection.hpp"
 #include "cli/text_table.hpp"
@@ -20,10 +21,6 @@ std::vector<std::string> names_in(json::Value list) {
     return names;
 }
 
-std::string joined(const std::vector<std::string>& parts, std::string_view separator) {
-    return parts | std::views::join_with(separator) | std::ranges::to<std::string>();
-}
-
 std::string history_details(const Session& session, json::Value row) {
     std::vector<std::string> parts;
     const auto add = [&parts](std::string_view label, const std::string& text) {
@@ -40,7 +37,7 @@ std::string history_details(const Session& session, json::Value row) {
     add("on ", to_plain(row["worker"]));
     for (const char* outcome : {"dead", "unfinished", "cancelled", "removed", "completed"}) {
         if (const auto count = row["children"][outcome].integer().value_or(0); count > 0) {
-            parts.push_back(std::to_string(count) + " " + outcome);
+            parts.push_back(formatted("{} {}", count, outcome));
         }
     }
     add("", error_cell(session, row["error"]));

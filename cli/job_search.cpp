@@ -1,5 +1,6 @@
 #include "cli/job_search.hpp"
 
+#include "base/text/formatted.hpp"
 #include "cli/json_text.hpp"
 #include "cli/progress_line.hpp"
 #include "cli/safeguards.hpp"
@@ -132,15 +133,15 @@ std::string removal_warning(const Session& session, const RemovalTotals& totals)
     if (session.arguments.has(kUnfinished.name)) {
         text = "this removes unfinished jobs (";
         for (std::size_t i = 0; i < totals.states.size(); ++i) {
-            text += (i == 0 ? "" : ", ") + std::to_string(totals.states.at(i)) + " " +
-                    kRemovedStates.at(i);
+            text +=
+                formatted("{}{} {}", i == 0 ? "" : ", ", totals.states.at(i), kRemovedStates.at(i));
         }
     }
     text += totals.paths.empty() ? ")" : ") that match at " + first_names(totals.paths);
     return text + (totals.cancelled == 0 ? ", and runs no failure hook"
-                                         : "; those with saved steps or a parent (" +
-                                               std::to_string(totals.cancelled) +
-                                               ") are cancelled, so their failure hooks run");
+                                         : formatted("; those with saved steps or a parent ({}) "
+                                                     "are cancelled, so their failure hooks run",
+                                                     totals.cancelled));
 }
 
 std::string removal_json(const RemovalTotals& totals) {

@@ -1,4 +1,5 @@
 // Commands that list or change many jobs or retrying messages, and that report on tasks.
+#include "base/text/formatted.hpp"
 #include "cli/job_search.hpp"
 #include "cli/json_text.hpp"
 #include "cli/safeguards.hpp"
@@ -187,7 +188,7 @@ Result<void> confirm_early_runs(Session& session, const std::string& path) {
         if (early == 0) {
             return {};
         }
-        jobs = "scheduled jobs (" + std::to_string(early) + ")";
+        jobs = formatted("scheduled jobs ({})", early);
     }
     return warn_and_confirm(
         session, "without --state, this also runs " + jobs +
@@ -243,7 +244,7 @@ Result<Exit> jobs(Session& session) {
     }
     if (arguments.words()[0] == "list") { // a verb, unless a queue has that name
         const auto queue = ask_quietly(session, "GET", "/api/v1/jobs/list", {{"limit", "1"}});
-        if (!queue && queue.error().message.find("Queue not found") != std::string::npos) {
+        if (!queue && queue.error().message.contains("Queue not found")) {
             return fail(queue.error().code,
                         "name a queue, as in queenctl jobs list QUEUE; queenctl queues lists them");
         }

@@ -1,3 +1,4 @@
+#include "base/text/formatted.hpp"
 #include "cli/command.hpp"
 #include "cli/plugin_files.hpp"
 #include "cli/text_table.hpp"
@@ -28,14 +29,6 @@ std::string type_of(const OptionSpec& option) {
     return "?";
 }
 
-std::string joined(const std::vector<std::string>& words) {
-    std::string out;
-    for (const std::string& word : words) {
-        out += (out.empty() ? "" : ", ") + word;
-    }
-    return out;
-}
-
 /// The verdict without the path it begins with: that stands beside it.
 std::string verdict_of(const Inspection& inspection) {
     const std::string start = inspection.path + " ";
@@ -53,8 +46,8 @@ void write_inspection(json::Writer& writer, const Inspection& inspection) {
     if (inspection.stamp) {
         writer.key("id").string(printable(inspection.stamp->plugin_id));
         writer.key("version").string(printable(inspection.stamp->plugin_version));
-        writer.key("abi").string(std::to_string(inspection.stamp->abi_major) + "." +
-                                 std::to_string(inspection.stamp->abi_minor));
+        writer.key("abi").string(
+            formatted("{}.{}", inspection.stamp->abi_major, inspection.stamp->abi_minor));
         writer.key("platform").string(printable(inspection.stamp->platform));
     }
     writer.key("kinds").begin_array();
@@ -111,8 +104,8 @@ void print_facts(std::ostream& out, const Inspection& inspection) {
     if (inspection.stamp) {
         facts.add({"id", inspection.stamp->plugin_id});
         facts.add({"version", inspection.stamp->plugin_version});
-        facts.add({"abi", std::to_string(inspection.stamp->abi_major) + "." +
-                              std::to_string(inspection.stamp->abi_minor)});
+        facts.add(
+            {"abi", formatted("{}.{}", inspection.stamp->abi_major, inspection.stamp->abi_minor)});
         facts.add({"platform", inspection.stamp->platform});
         facts.add({"broker", inspection.stamp->exact_host.empty() ? "any with this ABI"
                                                                   : inspection.stamp->exact_host});

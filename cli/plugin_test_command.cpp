@@ -153,7 +153,7 @@ Result<Exit> plugin_test(Session& session) {
     }
     auto checks = conformance::checks_for(*target);
     const auto excluded = [filter = session.arguments.text("filter")](const auto& check) {
-        return check.name.find(filter) == std::string::npos;
+        return !check.name.contains(filter);
     };
     if (std::ranges::all_of(checks, excluded)) {
         return fail(Errc::invalid_argument, "--filter matches no check");

@@ -1,3 +1,4 @@
+#include "base/text/formatted.hpp"
 #include "cli/command.hpp"
 #include "cli/json_text.hpp"
 #include "cli/message_cells.hpp"
@@ -183,9 +184,8 @@ Result<Exit> acknowledge(Session& session, Client& client, json::Value root) {
         }
     }
     if (settled < messages.size()) {
-        return fail(Errc::store_failed, "acknowledged " + std::to_string(settled) + " of " +
-                                            std::to_string(messages.size()) + ": " +
-                                            printable(why));
+        return fail(Errc::store_failed, formatted("acknowledged {} of {}: {}", settled,
+                                                  messages.size(), printable(why)));
     }
     return Exit::ok;
 }

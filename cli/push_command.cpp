@@ -1,3 +1,4 @@
+#include "base/text/formatted.hpp"
 #include "cli/command.hpp"
 #include "cli/csv_reader.hpp"
 #include "cli/line_reader.hpp"
@@ -131,9 +132,8 @@ Result<void> check_encoding(int descriptor, const std::string& encoding) {
         }
         for (auto text = reader.next(); text; text = reader.next(), ++line) {
             if (const auto checked = check_line(*text); !checked) {
-                return fail(Errc::invalid_argument, "nothing was pushed: line " +
-                                                        std::to_string(line) + " " +
-                                                        checked.error().message);
+                return fail(Errc::invalid_argument, formatted("nothing was pushed: line {} {}",
+                                                              line, checked.error().message));
             }
         }
     }
@@ -228,8 +228,8 @@ private:
         const auto arrived = reader.fill(kLinger);
         if (!arrived) {
             const auto unsent = batch_.empty() ? line_ + 1 : batch_.front().line;
-            return fail(arrived.error().code, "stopped at line " + std::to_string(unsent) +
-                                                  ": the input " + arrived.error().message);
+            return fail(arrived.error().code, formatted("stopped at line {}: the input {}", unsent,
+                                                        arrived.error().message));
         }
         while (const auto text = reader.next()) {
             if (auto read = read_line(*text); !read) {
@@ -272,8 +272,8 @@ private:
         if (!message) {
             pusher_.count_failed(line, message.error().message);
             if (message.error().code == Errc::corrupt && !keeps_going_) {
-                return fail(Errc::corrupt, "stopped at line " + std::to_string(line) +
-                                               "; --keep-going skips such lines");
+                return fail(Errc::corrupt,
+                            formatted("stopped at line {}; --keep-going skips such lines", line));
             }
             return {};
         }
@@ -291,8 +291,8 @@ private:
     Result<void> flush() {
         auto sent = pusher_.send(batch_);
         if (!sent) {
-            sent.error().message = "stopped at line " + std::to_string(batch_.front().line) + ": " +
-                                   sent.error().message;
+            sent.error().message =
+                formatted("stopped at line {}: {}", batch_.front().line, sent.error().message);
         }
         batch_.clear();
         bytes_ = 0;

@@ -29,9 +29,8 @@ Result<Arguments> parse_for(const Command& command, std::span<const std::string>
 const Command* take_command(std::vector<std::string>& words, std::string& asked) {
     const auto takes_value = [](std::string_view name) {
         const auto global = global_flags();
-        return std::any_of(global.begin(), global.end(), [&](const Flag& flag) {
-            return flag.name == name && !flag.value.empty();
-        });
+        return std::ranges::any_of(
+            global, [&](const Flag& flag) { return flag.name == name && !flag.value.empty(); });
     };
     std::size_t at = 0;
     while (at < words.size() && words[at].starts_with('-') && words[at] != "-") {
@@ -104,7 +103,7 @@ Exit run(std::span<const std::string> words, Terminal& terminal) {
         rest.erase(rest.begin(), std::ranges::find(rest, "help") + 1);
         return help(std::move(rest), terminal);
     }
-    const auto end = std::find(rest.begin(), rest.end(), "--");
+    const auto end = std::ranges::find(rest, "--");
     if (std::any_of(rest.begin(), end,
                     [](const std::string& word) { return word == "--help" || word == "-h"; })) {
         std::erase_if(rest,

@@ -1,5 +1,6 @@
 #include "cli/selection.hpp"
 
+#include "base/text/formatted.hpp"
 #include "cli/json_text.hpp"
 #include "cli/progress_line.hpp"
 #include "cli/text_table.hpp"
@@ -115,7 +116,7 @@ Result<Exit> run_bulk(Session& session, const BulkCommand& command) {
         const auto reply =
             ask_quietly(session, "POST", command.path, {}, page_body(fields, command.to_group));
         if (!reply) {
-            const std::string done = "; " + command.label + ": " + std::to_string(changed);
+            const std::string done = formatted("; {}: {}", command.label, changed);
             return fail(reply.error().code, reply.error().message + (changed > 0 ? done : ""));
         }
         const json::Value page = reply->document.root();
@@ -129,7 +130,7 @@ Result<Exit> run_bulk(Session& session, const BulkCommand& command) {
         if (page["next"].string().empty()) {
             break;
         }
-        progress.show(command.label + ": " + std::to_string(changed));
+        progress.show(formatted("{}: {}", command.label, changed));
         std::erase_if(fields, [](const auto& field) { return field.first == "after"; });
         fields.emplace_back("after", page["next"].string());
     }
@@ -141,7 +142,7 @@ std::string error_cell(const Session& session, json::Value error) {
     constexpr std::size_t kErrorColumns = 80;
     std::string_view text = error.string();
     text = text.substr(0, text.find_last_not_of(" \r\n") + 1);
-    const bool javascript = text.find("\n    at ") != std::string_view::npos;
+    const bool javascript = text.contains("\n    at ");
     const std::string line =
         printable(javascript ? text.substr(0, text.find('\n')) : text.substr(text.rfind('\n') + 1));
     return session.full() ? line : cut_to(line, kErrorColumns);

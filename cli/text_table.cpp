@@ -30,8 +30,8 @@ constexpr std::array kNoWidth{Range{0x0300, 0x036f}, Range{0x0483, 0x0489},  Ran
                               Range{0xfeff, 0xfeff}, Range{0xe0100, 0xe01ef}};
 
 bool in(char32_t c, const auto& ranges) {
-    return std::any_of(ranges.begin(), ranges.end(),
-                       [&](const Range& range) { return c >= range.first && c <= range.last; });
+    return std::ranges::any_of(
+        ranges, [&](const Range& range) { return c >= range.first && c <= range.last; });
 }
 
 std::size_t width_of(char32_t c) {

@@ -1,5 +1,6 @@
 #include "chaos/canceller.hpp"
 
+#include "base/text/formatted.hpp"
 #include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
 #include "pause.hpp"
@@ -68,9 +69,8 @@ std::int64_t Canceller::finish() {
         "(queen._job_status(j)).state = 'cancelled'",
         {ids});
     if (still != std::ssize(ids)) {
-        throw std::runtime_error("only " + std::to_string(still) + " of " +
-                                 std::to_string(ids.size()) +
-                                 " cancelled jobs are still cancelled");
+        throw std::runtime_error(
+            formatted("only {} of {} cancelled jobs are still cancelled", still, ids.size()));
     }
     return still;
 }

@@ -1,6 +1,7 @@
 #include "chaos/replicated_postgres.hpp"
 
 #include "app/embedded/data_directory.hpp"
+#include "base/text/formatted.hpp"
 #include "harness/eventually.hpp"
 #include "load/deployment.hpp"
 #include "process_figures.hpp"
@@ -41,7 +42,7 @@ ReplicatedPostgres::~ReplicatedPostgres() {
 
 std::string ReplicatedPostgres::next_directory() {
     const std::size_t node = nodes_created_++;
-    return disks_.at(node % 2).path() + "/node" + std::to_string(node);
+    return formatted("{}/node{}", disks_.at(node % 2).path(), node);
 }
 
 ReplicatedPostgres::Node ReplicatedPostgres::start(const std::string& directory) const {

@@ -1,5 +1,6 @@
 #include "chaos/stepper.hpp"
 
+#include "base/text/formatted.hpp"
 #include "harness/eventually.hpp"
 #include "harness/sql_session.hpp"
 #include "pause.hpp"
@@ -13,9 +14,10 @@ constexpr std::int64_t kChildren = 3;
 
 /// The fields that name a message and its lease, each with a comma.
 std::string fence(json::Value message) {
-    return R"("partitionId":)" + json::quoted(message["partitionId"].string()) + R"(,"offset":)" +
-           std::to_string(message["offset"].integer().value_or(-1)) + R"(,"leaseId":)" +
-           json::quoted(message["leaseId"].string()) + ",";
+    return formatted(R"("partitionId":{},"offset":{},"leaseId":{},)",
+                     json::quoted(message["partitionId"].string()),
+                     message["offset"].integer().value_or(-1),
+                     json::quoted(message["leaseId"].string()));
 }
 
 std::string queue_field() {
@@ -143,9 +145,8 @@ std::int64_t Stepper::finish() {
         },
         2min);
     if (!finished || children != kChildren * parents) {
-        throw std::runtime_error(std::to_string(parents) + " parents have " +
-                                 std::to_string(children) + " children" +
-                                 (finished ? "" : ", and not all have completed"));
+        throw std::runtime_error(formatted("{} parents have {} children{}", parents, children,
+                                           finished ? "" : ", and not all have completed"));
     }
     return parents;
 }

@@ -16,8 +16,7 @@ constexpr std::int64_t kWithholdEvery = 41;
 
 bool is_throttled(const Response& response) {
     return response.status == 429 ||
-           (response.status == 403 &&
-            response.body.find("#RequestThrottled") != std::string_view::npos);
+           (response.status == 403 && response.body.contains("#RequestThrottled"));
 }
 
 } // namespace

@@ -1,5 +1,6 @@
 #include "load/deployment.hpp"
 
+#include "base/text/formatted.hpp"
 #include "harness/sql_session.hpp"
 #include "process_figures.hpp"
 
@@ -117,8 +118,8 @@ std::optional<double> Deployment::broker_rss_mib() const {
 
 void stop_broker(test::BrokerProcess& broker) {
     if (const int status = broker.stop(); status != 0) {
-        throw std::runtime_error("the broker exited with status " + std::to_string(status) + ":\n" +
-                                 broker.output());
+        throw std::runtime_error(
+            formatted("the broker exited with status {}:\n{}", status, broker.output()));
     }
 }
 

@@ -1,5 +1,6 @@
 #include "load/http_connection.hpp"
 
+#include "base/text/formatted.hpp"
 #include "cli/text_table.hpp"
 
 #include <Poco/Exception.h>
@@ -44,7 +45,7 @@ Endpoint Endpoint::loopback(std::uint16_t port) {
 }
 
 std::string Response::describe() const {
-    return (status == 0 ? "connection failed: " : "HTTP " + std::to_string(status) + ": ") +
+    return (status == 0 ? "connection failed: " : formatted("HTTP {}: ", status)) +
            ctl::printable(body.substr(0, 300));
 }
 

@@ -1,6 +1,7 @@
 #include "load/kv_writer.hpp"
 
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 
 #include <algorithm>
 
@@ -9,7 +10,7 @@ namespace {
 
 /// The members `key` and `value`, which look the same in a put and in the row of a read.
 std::string entry(std::uint32_t number) {
-    std::string text = R"("key":")" + std::to_string(number) + R"(","value":)";
+    std::string text = formatted(R"("key":"{}","value":)", number);
     append_payload(text, {.sequence = number});
     return text;
 }
@@ -61,8 +62,8 @@ Verification verify_kv(const Endpoint& endpoint, const std::string& ns, std::uin
                 position = found;
                 ++result.verified;
             } else if (result.lost++ == 0) {
-                result.first_violation = "key " + std::to_string(number) + " of namespace " + ns +
-                                         " is missing or has the wrong value";
+                result.first_violation = formatted(
+                    "key {} of namespace {} is missing or has the wrong value", number, ns);
             }
         }
     }

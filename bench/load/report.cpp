@@ -1,5 +1,6 @@
 #include "load/report.hpp"
 
+#include "base/text/formatted.hpp"
 #include "cli/text_table.hpp"
 #include "subject.hpp"
 
@@ -111,9 +112,8 @@ void print(std::ostream& out, const Measurement& measurement) {
     const Sample& end = measurement.timeline.back();
     const Workload& workload = measurement.workload;
     out << ctl::printable(workload.name + ": " + workload.description)
-        << (workload.rate > 0 ? " (" + std::to_string(workload.rate) + " messages/s offered)" : "")
-        << "\n  " << text(end.seconds, 1, " s: ")
-        << text(divide(end.pushed, end.seconds), 0, " pushed/s, ")
+        << (workload.rate > 0 ? formatted(" ({} messages/s offered)", workload.rate) : "") << "\n  "
+        << text(end.seconds, 1, " s: ") << text(divide(end.pushed, end.seconds), 0, " pushed/s, ")
         << text(divide(end.delivered, end.seconds), 0, " delivered/s, ")
         << text(divide(end.requests, end.seconds), 0, " requests/s, ") << statistics.empty_pops
         << " empty pops\n";

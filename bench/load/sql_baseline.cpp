@@ -1,5 +1,6 @@
 #include "load/sql_baseline.hpp"
 
+#include "base/text/formatted.hpp"
 #include "harness/sql_session.hpp"
 #include "load/sql_driver.hpp"
 #include "load/traffic.hpp"
@@ -117,9 +118,9 @@ double measure_sql_limit(const std::string& conninfo, SqlOperation operation,
     // About the size of a compressed segment of the generator's messages.
     const std::int64_t bytes = 100 + 70 * operation.messages;
     const std::string blobs(static_cast<std::size_t>(width * bytes), 'x'); // stored uncompressed
-    const std::string with_size = "WITH size (messages, bytes) AS NOT MATERIALIZED (SELECT " +
-                                  std::to_string(operation.messages) + ", " +
-                                  std::to_string(bytes) + "),";
+    const std::string with_size =
+        formatted("WITH size (messages, bytes) AS NOT MATERIALIZED (SELECT {}, {}),",
+                  operation.messages, bytes);
 
     const std::string schema = unique_name();
     Scratch sql = scratch_schema(conninfo, schema);

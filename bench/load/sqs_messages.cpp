@@ -1,6 +1,7 @@
 #include "load/sqs_messages.hpp"
 
 #include "base/text/base64.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 #include <algorithm>
@@ -10,7 +11,7 @@ namespace queen::bench {
 namespace {
 
 std::string id_of(const Message& message) {
-    return std::to_string(message.producer) + "-" + std::to_string(message.sequence);
+    return formatted("{}-{}", message.producer, message.sequence);
 }
 
 /// As it stands inside a JSON string.
@@ -102,7 +103,7 @@ void read_sqs_messages(std::string_view response, std::vector<Delivery>& deliver
     };
     deliveries.clear();
     std::string expected;
-    while (response.find(kHandle) != std::string_view::npos) {
+    while (response.contains(kHandle)) {
         take_until(response, kHandle);
         Delivery& delivery = deliveries.emplace_back();
         delivery.lease_id = take_until(response, "\"");

@@ -1,5 +1,7 @@
 #include "load/verifier.hpp"
 
+#include "base/text/formatted.hpp"
+
 #include <algorithm>
 
 namespace queen::bench {
@@ -14,7 +16,7 @@ typename std::vector<T>::reference grow_to(std::vector<T>& values, std::size_t i
 }
 
 std::string name_of(std::size_t producer, std::size_t sequence) {
-    return "message " + std::to_string(producer) + "-" + std::to_string(sequence);
+    return formatted("message {}-{}", producer, sequence);
 }
 
 } // namespace
@@ -142,9 +144,9 @@ void Verifier::violation(std::int64_t& counter, std::string_view what, const Del
     ++counter;
     if (counts_.first_violation.empty()) {
         const Message& message = delivery.message;
-        counts_.first_violation = name_of(message.producer, message.sequence) + " (partition p" +
-                                  std::to_string(message.partition) + ", offset " +
-                                  std::to_string(delivery.offset) + ") " + std::string(what);
+        counts_.first_violation = formatted("{} (partition p{}, offset {}) {}",
+                                            name_of(message.producer, message.sequence),
+                                            message.partition, delivery.offset, what);
     }
 }
 

@@ -1,6 +1,7 @@
 #include "load/workload.hpp"
 
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "load/sqs_messages.hpp"
 #include "settings/values.hpp"
 #include "settings/yaml.hpp"
@@ -50,7 +51,7 @@ Setter in_range(T Workload::* field, Result<T> (*parse)(std::string_view), T min
 
 Setter integer(std::int64_t Workload::* field, std::int64_t min, std::int64_t max) {
     return in_range(field, settings::parse_whole, min, max,
-                    "an integer from " + std::to_string(min) + " to " + std::to_string(max));
+                    formatted("an integer from {} to {}", min, max));
 }
 
 Setter number(double Workload::* field, int max) {
@@ -224,7 +225,7 @@ Result<void> validate(const Workload& workload) {
         return invalid(name + " has more active_partitions than partitions");
     }
     if (workload.consumers * workload.groups * workload.stages > kMaxConnections) {
-        return invalid(name + " has more than " + std::to_string(kMaxConnections) + " consumers");
+        return invalid(formatted("{} has more than {} consumers", name, kMaxConnections));
     }
     return {};
 }

@@ -1,4 +1,5 @@
 // What queen.enqueue costs its caller and an idle broker, and how soon its message arrives.
+#include "base/text/formatted.hpp"
 #include "harness/api.hpp"
 #include "harness/sql_session.hpp"
 #include "load/deployment.hpp"
@@ -68,7 +69,7 @@ Latencies delivery_times(const Deployment& deployment, std::int64_t messages) {
         const auto popped = test::Api::read_pop(api.http.read());
         latencies.add(SystemClock::instance().now() - committed);
         if (popped.messages.size() != 1 || popped.messages[0].data != std::to_string(i)) {
-            throw std::runtime_error("message " + std::to_string(i) + " was not delivered");
+            throw std::runtime_error(formatted("message {} was not delivered", i));
         }
     }
     return latencies;

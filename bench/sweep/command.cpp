@@ -43,8 +43,7 @@ int run_command(const ctl::Arguments& arguments) {
         keep_dimensions(plan, split(arguments.text("dimensions")));
     }
     const std::string match = arguments.text("match");
-    std::erase_if(plan.cases,
-                  [&](const Case& one) { return one.name.find(match) == std::string::npos; });
+    std::erase_if(plan.cases, [&](const Case& one) { return !one.name.contains(match); });
     check_usage(!plan.cases.empty(), "no case matches");
     const Report results =
         run(plan, {queend_path(arguments), arguments.has("quick"), statistics_of(arguments)},

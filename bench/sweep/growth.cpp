@@ -34,7 +34,7 @@ double ratio(const Growth& row) {
 std::vector<std::string> distinct(const Report& report, std::string Growth::* field) {
     std::vector<std::string> values;
     for (const Growth& row : report.rows) {
-        if (std::ranges::count(values, row.*field) == 0) {
+        if (!std::ranges::contains(values, row.*field)) {
             values.push_back(row.*field);
         }
     }

@@ -63,7 +63,7 @@ Case read_case(const YAML::Node& node, const std::vector<Dimension>& dimensions)
     const auto read_dimensions = [&](const char* key) {
         std::set<std::string> names;
         for (const auto& name : node[key]) {
-            check(std::ranges::count(dimensions, name.Scalar(), &Dimension::name) > 0,
+            check(std::ranges::contains(dimensions, name.Scalar(), &Dimension::name),
                   one.name + ": unknown dimension " + name.Scalar());
             names.insert(name.Scalar());
         }
@@ -87,7 +87,7 @@ void add_default_cases(Plan& plan, const YAML::Node& names) {
             }
         }
         if (route.method == "GET" && path.find_first_of(":*") == std::string::npos &&
-            std::ranges::count(plan.cases, name_of(route), &Case::route) == 0) {
+            !std::ranges::contains(plan.cases, name_of(route), &Case::route)) {
             plan.cases.insert(plan.cases.begin(), {.route = name_of(route),
                                                    .name = name_of(route),
                                                    .request = Step::parse("GET " + path)});
@@ -112,7 +112,7 @@ Plan Plan::parse(std::string_view yaml) try {
     }
     for (const auto& node : root["cases"]) {
         Case one = read_case(node, plan.dimensions);
-        check(std::ranges::count(plan.cases, one.name, &Case::name) == 0,
+        check(!std::ranges::contains(plan.cases, one.name, &Case::name),
               one.name + " appears twice; give one of them a variant");
         plan.cases.push_back(std::move(one));
     }
@@ -127,7 +127,7 @@ Plan Plan::parse(std::string_view yaml) try {
 std::vector<std::string> Plan::missing_routes() const {
     std::vector<std::string> missing;
     for (const http::Route& route : http::all_routes()) {
-        if (std::ranges::count(cases, name_of(route), &Case::route) == 0) {
+        if (!std::ranges::contains(cases, name_of(route), &Case::route)) {
             missing.push_back(name_of(route));
         }
     }

@@ -1,5 +1,6 @@
 #include "sweep/script.hpp"
 
+#include "base/text/formatted.hpp"
 #include "pause.hpp"
 
 #include <algorithm>
@@ -144,7 +145,7 @@ void Script::send(const Step& request, std::string_view expected) {
     }
     const auto response = http_->request(sqs ? "POST" : request.method, sqs ? "/" : request.target,
                                          request.body, headers);
-    const std::string text = std::to_string(response.status) + " " + response.body;
+    const std::string text = formatted("{} {}", response.status, response.body);
     const auto contains = [&](std::string_view part) { return text.find(part) != text.npos; };
     const bool failed = response.status >= 400 || std::ranges::any_of(kFailures, contains);
     if (!contains(expected) || (failed && !expected.starts_with(std::to_string(response.status)))) {

@@ -3,6 +3,7 @@
 // broker's own fallback scans are left out, because they would hide a source that loses partitions.
 #include "delivery.hpp"
 
+#include "base/text/formatted.hpp"
 #include "simulator/simulated_queue.hpp"
 
 #include <algorithm>
@@ -49,7 +50,7 @@ protected:
         names_ = GetParam().partitions;
         names_.insert(names_.end(), {"Default", "42", "a b/c:d", "日本", std::string(255, 'x')});
         for (int i = 0; i < 40; ++i) {
-            names_.push_back("customer" + std::to_string(i % 5) + "-" + std::to_string(i));
+            names_.push_back(formatted("customer{}-{}", i % 5, i));
         }
         for (const auto group : kGroups) {
             queues_.emplace_back(*loaded_.clock, QueueRules{.delay = delay}, unordered);
@@ -81,10 +82,10 @@ protected:
             for (auto left = queue_of(group).pending(); !left.empty();
                  left = queue_of(group).pending()) {
                 require(loaded_.clock->now() < deadline,
-                        "undelivered after " + std::to_string(kDeadline.count()) +
-                            " simulated minutes: " + std::to_string(left[0].backlog->messages) +
-                            " messages in partition \"" + std::string(left[0].partition) +
-                            "\" (partitions affected: " + std::to_string(left.size()) + ")");
+                        formatted("undelivered after {} simulated minutes: {} messages in "
+                                  "partition \"{}\" (partitions affected: {})",
+                                  kDeadline.count(), left[0].backlog->messages, left[0].partition,
+                                  left.size()));
                 for (auto steps = 1s / kStep; steps > 0; --steps) {
                     step();
                 }
@@ -160,7 +161,7 @@ protected:
             std::vector<std::string> all;
         } names;
         source().stats(names);
-        return std::ranges::count(names.all, wanted) > 0;
+        return std::ranges::contains(names.all, wanted);
     }
     bool is_withheld(std::string_view partition) {
         return source().withheld_until({kQueue, kGroups[0]}, partition) > loaded_.clock->now();
@@ -377,7 +378,7 @@ QUEEN_CHECK(Delivery, IdleWorkersOfAnUnorderedQueueGetJobs) {
         busy += pop_job("worker-1").empty() ? 0 : 1;
     }
     QUEEN_EXPECT(idle > 0 || busy < 10,
-                 "one worker got all " + std::to_string(busy) + " jobs while another asked first");
+                 formatted("one worker got all {} jobs while another asked first", busy));
 }
 
 QUEEN_CHECK(Delivery, PrioritiesGoFirstUnlessTheSourceSaysOtherwise) {

@@ -16,7 +16,7 @@ Result<KeyShares> measure_key_shares(const Target& source) {
     std::vector<KeyShare> shares{
         {"acme", 1, 200ms}, {"globex", 1, 200ms}, {"slow", 1, 2s}, {"gold", 4, 200ms}};
     for (const std::string& name : source.partitions) {
-        if (std::ranges::count(shares, name, &KeyShare::key) == 0) {
+        if (!std::ranges::contains(shares, name, &KeyShare::key)) {
             shares.push_back({name, 1, 200ms});
         }
     }

@@ -1,6 +1,7 @@
 // Makes a loaded library the subject of each suite.
 #include "subjects.hpp"
 
+#include "base/text/formatted.hpp"
 #include "delivery.hpp"
 #include "mesh_conformance.hpp"
 #include "simulator/loading.hpp"
@@ -38,8 +39,7 @@ LoadedDriver load_driver(const Target& target, const std::shared_ptr<ScriptedTim
 /// A loopback address that is unique to this process and node (0 to 3), so ports cannot collide.
 std::string loopback_address(std::size_t node) {
     const auto number = static_cast<std::size_t>(::getpid()) << 2 | node;
-    return "127." + std::to_string(number >> 16 & 0xff) + "." + std::to_string(number >> 8 & 0xff) +
-           "." + std::to_string(number & 0xff);
+    return formatted("127.{}.{}.{}", number >> 16 & 0xff, number >> 8 & 0xff, number & 0xff);
 }
 
 void replace_all(std::string& text, std::string_view from, const std::string& to) {

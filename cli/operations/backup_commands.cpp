@@ -1,3 +1,4 @@
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "cli/operations/backup_files.hpp"
 #include "cli/operations/pg_tools.hpp"
@@ -105,9 +106,10 @@ Result<Manifest> describe_source(Session& session, const settings::Settings& set
 Result<void> check_usable(const Manifest& manifest, const settings::EncryptionSettings& keys,
                           bool ignore_key) {
     if (manifest.schema_version > store::kSchemaVersion) {
-        return fail(Errc::unsupported, "the backup has schema version " +
-                                           std::to_string(manifest.schema_version) +
-                                           ", which needs a later release of the broker");
+        return fail(
+            Errc::unsupported,
+            formatted("the backup has schema version {}, which needs a later release of the broker",
+                      manifest.schema_version));
     }
     const auto cipher = Cipher::from_hex(keys.key, keys.decryption_keys);
     if (ignore_key || manifest.key_check.empty() || (cipher && cipher->open(manifest.key_check))) {
@@ -121,8 +123,8 @@ Result<void> check_usable(const Manifest& manifest, const settings::EncryptionSe
 Result<store::SchemaState> check_target(const Database& database, const Manifest& manifest) {
     if (database.major() < manifest.postgres_major) {
         return fail(Errc::unsupported,
-                    "the backup needs PostgreSQL " + std::to_string(manifest.postgres_major) +
-                        " or later, but the server runs " + std::to_string(database.major()));
+                    formatted("the backup needs PostgreSQL {} or later, but the server runs {}",
+                              manifest.postgres_major, database.major()));
     }
     if (database.connection->server_encoding() != "UTF8") {
         return fail(Errc::unsupported, "the database encoding must be UTF8");

@@ -1,4 +1,5 @@
 #include "app/part_options.hpp"
+#include "base/text/formatted.hpp"
 #include "cli/operations/checks.hpp"
 #include "cli/text_table.hpp"
 #include "store/pool/conninfo.hpp"
@@ -34,8 +35,8 @@ std::vector<Finding> examine(const settings::Settings& settings, pid_t broker,
         findings = check_database(*database, app::session_count(settings), max_age);
         findings.insert(findings.begin(),
                         {"database", Status::ok,
-                         "PostgreSQL " + std::to_string(database->major()) + ", " +
-                             store::describe_conninfo(database->conninfo)});
+                         formatted("PostgreSQL {}, {}", database->major(),
+                                   store::describe_conninfo(database->conninfo))});
         findings.push_back(check_keys(*database, settings, coverage));
         if (broker == 0 && settings.database.embedded) {
             std::ifstream(settings.data_directory + "/queend.lock") >> broker;
@@ -96,8 +97,8 @@ Result<Exit> doctor(Session& session) {
                 std::chrono::ceil<std::chrono::seconds>(age->value_or(std::chrono::minutes(1))),
                 session.arguments.has("full") ? Coverage::everything : Coverage::sample);
     (session.json() ? print_json : print_table)(session.terminal.out, findings);
-    return std::ranges::count(findings, Status::error, &Finding::status) > 0 ? Exit::failed
-                                                                             : Exit::ok;
+    return std::ranges::contains(findings, Status::error, &Finding::status) ? Exit::failed
+                                                                            : Exit::ok;
 }
 
 } // namespace queen::ctl

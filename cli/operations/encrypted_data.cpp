@@ -1,6 +1,7 @@
 #include "cli/operations/encrypted_data.hpp"
 
 #include "base/text/base64.hpp"
+#include "base/text/formatted.hpp"
 #include "model/segment.hpp"
 #include "spool/files.hpp"
 #include "spool/record.hpp"
@@ -130,8 +131,7 @@ Result<Coverage> visit_query(const Database& database, const std::string& query,
     std::size_t count = 0;
     std::size_t bytes = 0;
     while (wanted == Coverage::everything || (count < kSampleRows && bytes < kSampleBytes)) {
-        const auto rows =
-            run_scan_script(database, "fetch " + std::to_string(kFetchRows) + " from stored");
+        const auto rows = run_scan_script(database, formatted("fetch {} from stored", kFetchRows));
         if (!rows) {
             return fail(rows.error());
         }

@@ -1,4 +1,5 @@
 #include "app/embedded/volume.hpp"
+#include "base/text/formatted.hpp"
 #include "cli/operations/checks.hpp"
 
 #include <algorithm>
@@ -77,15 +78,16 @@ Finding check_descriptors(pid_t broker, std::int64_t connections) {
         return {name, Status::skipped, "the broker's process is unknown or not accessible",
                 "Pass --pid, and run this command as the broker's user."};
     }
-    const auto detail = "process " + std::to_string(broker) + " uses " + std::to_string(open) +
-                        " of " + std::to_string(limit);
+    const auto detail = formatted("process {} uses {} of {}", broker, open, limit);
     const auto wanted = std::max(open, connections > 0 ? connections : kMinDescriptors) * 5 / 4;
     if (limit >= wanted) {
         return {name, Status::ok, detail};
     }
-    return {name, Status::warning, detail,
-            "Raise the hard limit to at least " + std::to_string(wanted) +
-                " (LimitNOFILE in systemd) and restart the broker."};
+    return {
+        name, Status::warning, detail,
+        formatted(
+            "Raise the hard limit to at least {} (LimitNOFILE in systemd) and restart the broker.",
+            wanted)};
 }
 
 } // namespace queen::ctl

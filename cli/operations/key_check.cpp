@@ -1,3 +1,4 @@
+#include "base/text/formatted.hpp"
 #include "cli/operations/checks.hpp"
 #include "cli/operations/encrypted_data.hpp"
 #include "model/encryption.hpp"
@@ -19,7 +20,7 @@ std::string describe(const QueuesByKind& found) {
         text.append(text.empty() ? "" : ", ").append(kind).append(" of queue ");
         text += *queues.begin();
         if (queues.size() > 1) {
-            text += " and " + std::to_string(queues.size() - 1) + " more";
+            text += formatted(" and {} more", queues.size() - 1);
         }
     }
     return text;

@@ -1,5 +1,6 @@
 #include "cli/operations/pg_tools.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text_input.hpp"
 
 #include <libpq-fe.h>
@@ -22,7 +23,7 @@ constexpr std::string_view kOwnDescriptors = "/proc/self/fd/";
 
 /// The directory through which a child process can open this process's memory files.
 std::string shared_descriptors() {
-    return "/proc/" + std::to_string(getpid()) + "/fd/";
+    return formatted("/proc/{}/fd/", getpid());
 }
 
 /// Whether a server accepts the SQL of a client that is at least as new. The clients of 17 and
@@ -42,8 +43,8 @@ Result<app::Command> tool_command(const std::string& name, const Database& datab
                                   int oldest = 0) {
     oldest = std::max(oldest, database.major());
     const char* path = std::getenv("PATH");
-    const std::string directories = app::EmbeddedPostgres::Options().server_root + "/" +
-                                    std::to_string(oldest) + "/bin:" + (path ? path : "");
+    const std::string directories = formatted(
+        "{}/{}/bin:{}", app::EmbeddedPostgres::Options().server_root, oldest, path ? path : "");
     return find_tool(name, database.major(), oldest, directories)
         .and_then([&](const std::string& program) {
             return connecting_command(program, database.conninfo);
@@ -86,7 +87,7 @@ Result<void> list_without_schema(const std::string& pg_restore, const std::strin
     std::istringstream entries(listed->output);
     std::ofstream list(list_file);
     for (std::string entry; std::getline(entries, entry);) {
-        if (entry.find(" SCHEMA - queen ") == std::string::npos) {
+        if (!entry.contains(" SCHEMA - queen ")) {
             list << entry << '\n';
         }
     }
@@ -102,10 +103,10 @@ Result<std::string> find_tool(const std::string& name, int server, int oldest,
                               const std::string& search_path) {
     const std::string wanted = std::to_string(oldest);
     if (!accepts_client(server, oldest)) {
-        return fail(Errc::unsupported, "the backup was written by pg_dump " + wanted +
-                                           " or later and needs a server of that version, but this "
-                                           "one runs PostgreSQL " +
-                                           std::to_string(server));
+        return fail(Errc::unsupported,
+                    formatted("the backup was written by pg_dump {} or later and needs a server of "
+                              "that version, but this one runs PostgreSQL {}",
+                              wanted, server));
     }
     std::string newer, unusable;
     std::istringstream directories(search_path);
@@ -125,7 +126,7 @@ Result<std::string> find_tool(const std::string& name, int server, int oldest,
         if (version > oldest && accepts_client(server, version)) {
             newer = newer.empty() ? program : newer;
         } else if (version > 0) {
-            unusable = " (" + program + " is version " + std::to_string(version) + ")";
+            unusable = formatted(" ({} is version {})", program, version);
         }
     }
     if (!newer.empty()) {

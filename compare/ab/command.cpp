@@ -6,6 +6,7 @@
 #include "ab/report.hpp"
 #include "ab/runner.hpp"
 #include "ab/setup.hpp"
+#include "base/text/formatted.hpp"
 #include "cli/plugin_files.hpp"
 #include "cli/text_table.hpp"
 #include "command_line.hpp"
@@ -73,7 +74,7 @@ YAML::Node parse_map(const std::string& text, const std::string& flag) {
 
 /// The broker finds a shipped plugin by its file name. Any other path must be absolute.
 std::string plugin_path(const std::string& name) {
-    if (name.find('/') == std::string::npos && !ctl::is_script(name)) {
+    if (!name.contains('/') && !ctl::is_script(name)) {
         if (!name.ends_with(".so")) {
             return name + ".so";
         }
@@ -122,8 +123,7 @@ Side read_side(const Arguments& arguments, const std::string& flag, const std::s
 /// Leaves out the keys with a dot, which are broker options.
 Overrides workload_overrides(const Arguments& arguments) {
     Overrides overrides = overrides_of(arguments);
-    std::erase_if(overrides,
-                  [](const auto& entry) { return entry.first.find('.') != std::string::npos; });
+    std::erase_if(overrides, [](const auto& entry) { return entry.first.contains('.'); });
     return overrides;
 }
 
@@ -141,8 +141,8 @@ Workload idle_workload() {
 }
 
 std::set<std::int64_t> sizes_of(const Arguments& arguments, const Sweep& sweep) {
-    const std::string usage = std::string("--") + sweep.name + " expects integers from 1 to " +
-                              std::to_string(sweep.largest);
+    const std::string usage =
+        formatted("--{} expects integers from 1 to {}", sweep.name, sweep.largest);
     std::set<std::int64_t> sizes;
     for (const std::string& text : split(arguments.text(sweep.name, sweep.default_sizes))) {
         const auto size = settings::parse_whole(text);
@@ -160,8 +160,9 @@ Series idle_series(const Arguments& arguments) {
     for (const std::int64_t size : sizes_of(arguments, kIdleSweep)) {
         const std::int64_t files = 2 * size + 500;
         check_usage(files <= sysconf(_SC_OPEN_MAX),
-                    "the idle sweep needs " + std::to_string(files) +
-                        " open files; raise ulimit -Hn, or choose fewer consumers with --idle");
+                    formatted("the idle sweep needs {} open files; raise ulimit -Hn, or choose "
+                              "fewer consumers with --idle",
+                              files));
         series.cases.push_back({workload, size});
     }
     return series;
@@ -198,7 +199,7 @@ std::vector<std::string> chosen_names(const Arguments& arguments,
         }
     }
     for (const std::string sweep : {kPartitionSweep.name, kIdleSweep.name}) {
-        if (((all && !own_file) || arguments.has(sweep)) && std::ranges::count(names, sweep) == 0) {
+        if (((all && !own_file) || arguments.has(sweep)) && !std::ranges::contains(names, sweep)) {
             names.push_back(sweep);
         }
     }
@@ -255,7 +256,7 @@ void choose_metric(Experiment& experiment, const std::string& key) {
     for (Series& series : experiment.series) {
         for (Case& test : series.cases) {
             const std::vector<std::string> keys = metric_keys(test);
-            check_usage(key.empty() || std::ranges::count(keys, key) > 0,
+            check_usage(key.empty() || std::ranges::contains(keys, key),
                         "--decide must be one of " +
                             Poco::cat(std::string(", "), keys.begin(), keys.end()));
             test.deciding = key;
@@ -292,7 +293,7 @@ int run_ab(const Arguments& arguments) {
             }
         }
         for (const Case& test : series.cases) {
-            failed |= std::ranges::count(test.outcomes, Status::failed, &Outcome::status) > 0;
+            failed |= std::ranges::contains(test.outcomes, Status::failed, &Outcome::status);
         }
     }
     progress(arguments) << "Report: " << ctl::printable(fs::absolute(page).string()) << "\n";

@@ -44,7 +44,7 @@ Workload clients_of(const replay::Recording& recording, const Overrides& overrid
         workload.pop_partitions = workers.partitions;
     }
     for (const auto& entry : overrides) {
-        check_usage(std::ranges::count(kClientOptions, entry.first) > 0,
+        check_usage(std::ranges::contains(kClientOptions, entry.first),
                     settings::shown(entry.first) +
                         " does not apply to a replay; allowed: producers, consumers, pop_batch, "
                         "pop_partitions, poll_interval, work_time");
@@ -78,7 +78,7 @@ Case plan_replay(const ctl::Arguments& arguments, std::int64_t rounds, const Ove
 
     Case test{.workload = clients_of(recording, overrides), .replay = plan};
     const auto is_set = [&](std::string_view key) {
-        return std::ranges::count(overrides, key, &Overrides::value_type::first) > 0;
+        return std::ranges::contains(overrides, key, &Overrides::value_type::first);
     };
     const auto work_time =
         is_set("work_time") ? std::optional(test.workload.work_time) : std::nullopt;

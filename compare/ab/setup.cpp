@@ -1,6 +1,7 @@
 #include "ab/setup.hpp"
 
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "load/deployment.hpp"
 #include "pluginhost/plugin_check.hpp"
 #include "process_figures.hpp"
@@ -49,8 +50,8 @@ void add_options(const Side& side, Loaded& loaded) {
     pluginhost::Inherited inherited;
     for (const settings::Effective& entry : config->effective) {
         inherited[entry.name] = entry.value;
-        if (!entry.built_in && entry.name.find('.') != std::string::npos &&
-            !entry.name.starts_with("candidates.") && !entry.name.starts_with("plugins")) {
+        if (!entry.built_in && entry.name.contains('.') && !entry.name.starts_with("candidates.") &&
+            !entry.name.starts_with("plugins")) {
             loaded.broker_options[entry.name] = entry.value;
         }
     }
@@ -72,8 +73,8 @@ std::string describe_machine() {
             processor = Poco::trim(line.substr(line.find(':') + 1));
         }
     }
-    return std::to_string(Environment::processorCount()) + " CPUs, " + processor + ", " +
-           Environment::osName() + " " + Environment::osVersion();
+    return formatted("{} CPUs, {}, {} {}", Environment::processorCount(), processor,
+                     Environment::osName(), Environment::osVersion());
 }
 
 Loaded inspect_side(const Side& side, const Endpoint& broker) {

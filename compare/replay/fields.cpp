@@ -54,7 +54,7 @@ void check_fields(json::Value object, std::string_view what,
         throw Invalid(std::string(what) + " must be an object");
     }
     for (std::size_t i = 0; i < object.size(); ++i) {
-        if (std::ranges::count(known, object.key_at(i)) == 0) {
+        if (!std::ranges::contains(known, object.key_at(i))) {
             throw Invalid(settings::shown(object.key_at(i)) + " is not a field of " +
                           std::string(what));
         }

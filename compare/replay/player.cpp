@@ -4,6 +4,7 @@
 
 #include "base/json/json.hpp"
 #include "base/splitmix.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "replay/replay_queue.hpp"
 
@@ -90,7 +91,7 @@ private:
         json::Writer item(body_);
         item.begin_object().key("queue").string(player_.recording_.queue);
         item.key("partition").string(player_.recording_.partitions[arrival.partition]);
-        item.key("transactionId").string(std::to_string(id_) + "-" + std::to_string(sequence));
+        item.key("transactionId").string(formatted("{}-{}", id_, sequence));
         if (arrival.priority > 0) {
             item.key("priority").integer(arrival.priority);
         }
@@ -108,12 +109,13 @@ class Player::Receiver final : public Client {
 public:
     Receiver(Player& player, Group& group)
         : Client(player.context_, player.broker_), player_(player), group_(group),
-          target_("/api/v1/pop/queue/" + percent_encode(group.queue) +
-                  "?consumerGroup=" + percent_encode(group.name) +
-                  "&subscriptionMode=all&batch=" + std::to_string(player.clients_.pop_batch) +
-                  "&partitions=" + std::to_string(player.clients_.pop_partitions) + consumer_id() +
-                  (player.clients_.poll_interval.count() > 0 ? "&wait=false"
-                                                             : "&wait=true&timeout=500")) {
+          target_(formatted("/api/v1/pop/queue/"
+                            "{}?consumerGroup={}&subscriptionMode=all&batch={}&partitions={}{}{}",
+                            percent_encode(group.queue), percent_encode(group.name),
+                            player.clients_.pop_batch, player.clients_.pop_partitions,
+                            consumer_id(),
+                            player.clients_.poll_interval.count() > 0 ? "&wait=false"
+                                                                      : "&wait=true&timeout=500")) {
         pop();
     }
 

@@ -103,8 +103,7 @@ RecordedSource read_source(json::Value source) {
         return {};
     }
     RecordedSource result{read_name(source["library"], "library")};
-    if (result.library.find('/') !=
-        std::string::npos) { // a file must not choose the code that runs
+    if (result.library.contains('/')) { // a file must not choose the code that runs
         throw Invalid("library must be the name of a file in the plugin folders, not a path");
     }
     const json::Value options = source["options"];

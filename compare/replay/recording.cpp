@@ -1,6 +1,7 @@
 #include "replay/recording.hpp"
 
 #include "base/splitmix.hpp"
+#include "base/text/formatted.hpp"
 #include "load/event_loop.hpp"
 #include "model/customers.hpp"
 #include "replay/fields.hpp"
@@ -13,10 +14,10 @@ using namespace std::chrono_literals;
 
 std::string Coverage::text() const {
     const std::int64_t all = seen + unseen;
-    return all == 0 ? "no deliveries"
-                    : format_number(static_cast<double>(seen)) + " of " +
-                          format_number(static_cast<double>(all)) + " deliveries (" +
-                          std::to_string(100 * seen / all) + "%)";
+    return all == 0
+               ? "no deliveries"
+               : formatted("{} of {} deliveries ({}%)", format_number(static_cast<double>(seen)),
+                           format_number(static_cast<double>(all)), 100 * seen / all);
 }
 
 Nanoseconds Recording::length() const {

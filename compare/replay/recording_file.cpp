@@ -1,5 +1,6 @@
 // Reads and writes the lines of a recording.
 #include "base/estimate.hpp"
+#include "base/text/formatted.hpp"
 #include "model/job_fields.hpp"
 #include "replay/fields.hpp"
 #include "replay/queue_description.hpp"
@@ -23,12 +24,11 @@ class Parser {
 public:
     void read_line(std::string_view line) {
         if (line.size() > kMaxLineBytes) {
-            throw Invalid("a line may have at most " + std::to_string(kMaxLineBytes >> 20U) +
-                          " MiB");
+            throw Invalid(formatted("a line may have at most {} MiB", kMaxLineBytes >> 20U));
         }
         const auto document = json::Document::parse(line);
         const bool header = recording_.queue.empty();
-        if (!document && (!header || line.find(kFormat) != std::string_view::npos)) {
+        if (!document && (!header || line.contains(kFormat))) {
             throw Invalid("the line is not valid JSON: " + document.error().message);
         }
         if (header) {
@@ -96,7 +96,7 @@ private:
         }
         for (std::size_t i = 0; i < groups.size(); ++i) {
             std::string name = read_name(groups.at(i), "group");
-            if (std::ranges::count(recording_.groups, name) > 0) {
+            if (std::ranges::contains(recording_.groups, name)) {
                 throw Invalid("the group " + settings::shown(name) + " is repeated");
             }
             recording_.groups.push_back(std::move(name));

@@ -1,4 +1,5 @@
 #include "base/descriptor.hpp"
+#include "base/text/formatted.hpp"
 #include "check.hpp"
 #include "pluginhost/isolation/process.hpp"
 #include "runner.hpp"
@@ -52,7 +53,7 @@ std::vector<std::string> read_distinct_lines(int pipe) {
     }
     std::vector<std::string> lines;
     for (std::string line; std::getline(text, line);) {
-        if (!line.empty() && std::ranges::count(lines, line) == 0) {
+        if (!line.empty() && !std::ranges::contains(lines, line)) {
             lines.push_back(line);
         }
     }
@@ -63,7 +64,7 @@ std::string describe_exit(int status) {
     if (!WIFSIGNALED(status)) {
         return "the process exited with status " + std::to_string(WEXITSTATUS(status));
     }
-    return WTERMSIG(status) == SIGALRM ? "timed out after " + std::to_string(kTimeoutSeconds) + " s"
+    return WTERMSIG(status) == SIGALRM ? formatted("timed out after {} s", kTimeoutSeconds)
                                        : "crashed: " + std::string(::strsignal(WTERMSIG(status)));
 }
 
@@ -71,7 +72,7 @@ std::string describe_exit(int status) {
 
 void report_failure(std::string_view message, std::string_view file, int line) {
     file.remove_prefix(file.rfind('/') + 1);
-    send(std::string(message) + " (" + std::string(file) + ":" + std::to_string(line) + ")");
+    send(formatted("{} ({}:{})", message, file, line));
 }
 
 Result<std::vector<std::string>> run_isolated(const Check& check) {

@@ -1,5 +1,6 @@
 #include "loading.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/one_line.hpp"
 #include "check.hpp"
 
@@ -59,8 +60,7 @@ std::string violations_of(const Host& host) {
     std::string text;
     for (std::size_t i = 0; i < pluginhost::kFaultKinds; ++i) {
         if (const auto kind = static_cast<pluginhost::Fault>(i); counts[kind] > 0) {
-            text += (text.empty() ? "" : ", ") + std::string(to_string(kind)) + "=" +
-                    std::to_string(counts[kind]);
+            text += formatted("{}{}={}", text.empty() ? "" : ", ", to_string(kind), counts[kind]);
         }
     }
     const std::string error = host->first_error();

@@ -1,5 +1,6 @@
 #include "queue_rules.hpp"
 
+#include "base/text/formatted.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
@@ -27,7 +28,7 @@ std::optional<Rate> Rate::parse(std::string_view text) {
 std::string Rate::text() const {
     const std::string time = settings::format_duration(period);
     const bool one_unit = time.size() == 2 && time[0] == '1';
-    return count > 0 ? std::to_string(count) + "/" + time.substr(one_unit ? 1 : 0) : "";
+    return count > 0 ? formatted("{}/{}", count, time.substr(one_unit ? 1 : 0)) : "";
 }
 
 Limit QueueRules::limit_of(std::string_view key) const {

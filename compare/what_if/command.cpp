@@ -1,5 +1,6 @@
 #include "what_if/command.hpp"
 
+#include "base/text/formatted.hpp"
 #include "cli/plugin_files.hpp"
 #include "cli/text_table.hpp"
 #include "command_line.hpp"
@@ -61,7 +62,7 @@ bool runs_script(const Setup& setup) {
 }
 
 void add_warning(Study& study, const std::string& warning) {
-    if (std::ranges::count(study.warnings, warning) == 0) {
+    if (!std::ranges::contains(study.warnings, warning)) {
         study.warnings.push_back(warning);
     }
 }
@@ -82,8 +83,7 @@ Study run_study(const ctl::Arguments& arguments, replay::Recording recording) {
                     "work_time describes the recording, so it belongs in --set");
     }
     check_usage(setups.size() <= reports::kSideColors.size(),
-                "--try may be given at most " + std::to_string(reports::kSideColors.size() - 1) +
-                    " times");
+                formatted("--try may be given at most {} times", reports::kSideColors.size() - 1));
     const auto targets = read_targets(arguments.parts("target"), recording.partitions);
 
     Study study{.queue = recording.queue,

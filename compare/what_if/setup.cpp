@@ -1,5 +1,6 @@
 #include "what_if/setup.hpp"
 
+#include "base/text/formatted.hpp"
 #include "cli/plugin_files.hpp"
 #include "command_line.hpp"
 #include "model/customers.hpp"
@@ -22,7 +23,7 @@ struct Change {
     std::int64_t number(std::int64_t min = 0, std::int64_t max = INT32_MAX) const {
         const auto number = settings::parse_whole(value);
         expect(number && *number >= min && *number <= max,
-               "an integer from " + std::to_string(min) + " to " + std::to_string(max));
+               formatted("an integer from {} to {}", min, max));
         return *number;
     }
     Nanoseconds time() const {

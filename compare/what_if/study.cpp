@@ -1,5 +1,6 @@
 #include "what_if/study.hpp"
 
+#include "base/text/formatted.hpp"
 #include "replay/assumptions.hpp"
 #include "replay/fields.hpp"
 
@@ -48,7 +49,7 @@ std::string describe_effect(const Study& study, const Alternative& alternative, 
         text += (i == 0 ? "" : i + 1 == effects.size() ? " and " : ", ") + effects[i].name;
     }
     if (effects.size() > kNamed) {
-        text += " and " + std::to_string(effects.size() - kNamed) + " more";
+        text += formatted(" and {} more", effects.size() - kNamed);
     }
     const Effect most = std::ranges::max(
         effects, {}, [](const Effect& each) { return std::abs(each.after - each.before); });

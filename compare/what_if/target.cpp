@@ -29,8 +29,7 @@ std::vector<WaitTarget> read_targets(const std::vector<std::string>& given,
 }
 
 bool states_purpose(std::span<const WaitTarget> targets) {
-    return targets.size() > 1 ||
-           (!targets.empty() && targets.front().text.find(':') != std::string::npos);
+    return targets.size() > 1 || (!targets.empty() && targets.front().text.contains(':'));
 }
 
 std::vector<TargetWait> check_targets(const Predictor& predictor, const Predictor::Times& times,

@@ -121,8 +121,8 @@ void CandidateFigures::add(std::string_view name, double value) {
     if (name.empty() || name.size() > kLongestName) {
         return;
     }
-    const auto known = std::find_if(all_.begin(), all_.end(),
-                                    [&](const auto& figure) { return figure.first == name; });
+    const auto known =
+        std::ranges::find_if(all_, [&](const auto& figure) { return figure.first == name; });
     if (known != all_.end()) {
         known->second = value;
     } else if (all_.size() < kMost) {
@@ -131,8 +131,8 @@ void CandidateFigures::add(std::string_view name, double value) {
 }
 
 std::optional<double> CandidateFigures::value(std::string_view name) const {
-    const auto known = std::find_if(all_.begin(), all_.end(),
-                                    [&](const auto& figure) { return figure.first == name; });
+    const auto known =
+        std::ranges::find_if(all_, [&](const auto& figure) { return figure.first == name; });
     return known == all_.end() ? std::nullopt : std::optional(known->second);
 }
 

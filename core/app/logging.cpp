@@ -2,6 +2,7 @@
 
 #include "app/log_writer.hpp"
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/one_line.hpp"
 
 #include <Poco/AutoPtr.h>
@@ -76,10 +77,10 @@ public:
             writer_.write(line);
             return;
         }
-        const Poco::Message gap("log",
-                                "dropped " + std::to_string(dropped - reported_) +
-                                    " lines that standard error did not accept",
-                                Poco::Message::PRIO_WARNING);
+        const Poco::Message gap(
+            "log",
+            formatted("dropped {} lines that standard error did not accept", dropped - reported_),
+            Poco::Message::PRIO_WARNING);
         if (writer_.write(line_of(gap) + line)) {
             reported_ = dropped;
         }

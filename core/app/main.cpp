@@ -6,6 +6,7 @@
 #include "app/stop_signal.hpp"
 #include "app/version.hpp"
 #include "base/resource_limits.hpp"
+#include "base/text/formatted.hpp"
 #include "pluginhost/crash_report.hpp"
 #include "pluginhost/isolation/child.hpp"
 #include "pluginhost/watchdog.hpp"
@@ -95,10 +96,9 @@ void print_help() {
 
 /// The line that scripts wait for, and an example to try.
 void print_ready(const settings::Settings& settings, std::uint16_t port) {
-    const bool v6 = settings.listen_address.find(':') != std::string::npos;
+    const bool v6 = settings.listen_address.contains(':');
     const auto host = v6 ? "[" + settings.listen_address + "]" : settings.listen_address;
-    const auto url =
-        (settings.tls.enabled() ? "https://" : "http://") + host + ":" + std::to_string(port);
+    const auto url = formatted("{}://{}:{}", settings.tls.enabled() ? "https" : "http", host, port);
     const auto line = "queend ready on " + url + "  try: curl -s " + url +
                       R"(/api/v1/push -d '{"items":[{"queue":"hello","payload":"world"}]}')" + "\n";
     print_after_log(STDOUT_FILENO, line);

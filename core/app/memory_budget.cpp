@@ -1,5 +1,6 @@
 #include "app/memory_budget.hpp"
 
+#include "base/text/formatted.hpp"
 #include "settings/values.hpp"
 
 #include <algorithm>
@@ -16,8 +17,8 @@ std::vector<std::string> fit_defaults_to_memory(settings::Loaded& loaded, std::u
         const std::int64_t share = std::max(mebibytes / divisor * kMiB, least);
         if (entry != loaded.effective.end() && entry->built_in && share < bytes) {
             bytes = share;
-            lines.push_back(option + " defaults to " + settings::format_size(share) + " with " +
-                            std::to_string(mebibytes) + " MiB of memory");
+            lines.push_back(formatted("{} defaults to {} with {} MiB of memory", option,
+                                      settings::format_size(share), mebibytes));
         }
     };
     // The shares are guesses. They leave half of the memory to PostgreSQL and to temporary copies.

@@ -131,9 +131,8 @@ void write_mesh(json::Writer& writer, std::string_view server_id, const broker::
     write_hints(writer, meshes, hints, waiting, resync_pending);
     writer.key("meshes").begin_array();
     for (const auto& status : plugins) {
-        const auto mesh = std::find_if(asked.begin(), asked.end(), [&](const Asked& each) {
-            return each.entry->name == status.name;
-        });
+        const auto mesh = std::ranges::find_if(
+            asked, [&](const Asked& each) { return each.entry->name == status.name; });
         if (mesh != asked.end()) {
             write_plugin(writer, status, mesh->figures);
         }

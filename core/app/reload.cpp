@@ -4,6 +4,7 @@
 #include "auth/tls_context.hpp"
 #include "base/await.hpp"
 #include "base/json/fields.hpp"
+#include "base/text/formatted.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/long_polling/parking.hpp"
 #include "broker/meshes.hpp"
@@ -48,12 +49,10 @@ bool is_reloadable(const std::string& option) {
 }
 
 std::unexpected<Error> reject(const settings::Problems& problems) {
-    std::string text;
     for (const auto& problem : problems) {
         reload_logger().error("reload rejected, nothing changed: " + problem);
-        text += (text.empty() ? "" : "\n") + problem;
     }
-    return fail(Errc::invalid_argument, text);
+    return fail(Errc::invalid_argument, joined(problems, "\n"));
 }
 
 struct Report {

@@ -1,12 +1,12 @@
 #include "app/version.hpp"
 
+#include "base/text/formatted.hpp"
 #include "store/schema/installer.hpp"
 
 namespace queen::app {
 
 std::string version() {
-    return std::string(QUEEN_VERSION " (commit ") + kCommit + ", schema " +
-           std::to_string(store::kSchemaVersion) + ")";
+    return formatted("{} (commit {}, schema {})", QUEEN_VERSION, kCommit, store::kSchemaVersion);
 }
 
 } // namespace queen::app

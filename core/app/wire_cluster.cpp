@@ -2,6 +2,7 @@
 #include "app/broker_parts.hpp"
 #include "app/plugin_services.hpp"
 #include "base/await.hpp"
+#include "base/text/formatted.hpp"
 #include "broker/candidates/sources.hpp"
 #include "broker/groups/cursor_changes.hpp"
 #include "broker/long_polling/announce.hpp"
@@ -62,7 +63,7 @@ void BrokerApp::Parts::share_routes() {
     };
     cluster_routes = std::make_unique<broker::ClusterRoutes>(broker::ClusterRoutes::Dependencies{
         *database, *sources, *ticker, *executor, clock, peer_writes->process(), settings.server_id,
-        Poco::Environment::nodeName() + ":" + std::to_string(front->port()), warn, stop_changed});
+        formatted("{}:{}", Poco::Environment::nodeName(), front->port()), warn, stop_changed});
     queen::start(cluster_routes->announce()).wait();
     cluster_routes_job.start(cluster_routes->run(cluster_routes_job.token()));
 }

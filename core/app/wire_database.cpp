@@ -3,6 +3,7 @@
 #include "app/embedded/disk_keeper.hpp"
 #include "app/embedded/embedded_postgres.hpp"
 #include "app/part_options.hpp"
+#include "base/text/formatted.hpp"
 #include "broker/segment_cache.hpp"
 #include "broker/segments.hpp"
 #include "settings/secrets.hpp"
@@ -90,8 +91,8 @@ Result<void> BrokerApp::Parts::open_database(const std::stop_token& stop) {
                                                   settings.database.statement_timeout);
     segment_cache = std::make_unique<broker::SegmentCache>(
         clock, static_cast<std::size_t>(settings.segment_cache_bytes));
-    Poco::Logger::get("queend").information("database " + store::describe_conninfo(*complete) +
-                                            " sessions=" + std::to_string(sessions));
+    Poco::Logger::get("queend").information(
+        formatted("database {} sessions={}", store::describe_conninfo(*complete), sessions));
     return {};
 }
 

@@ -2,6 +2,7 @@
 #include "app/broker_parts.hpp"
 #include "app/part_options.hpp"
 #include "app/plugin_services.hpp"
+#include "base/text/formatted.hpp"
 #include "broker/candidates/cluster_shares.hpp"
 #include "broker/long_polling/parking.hpp"
 #include "broker/meshes.hpp"
@@ -21,14 +22,6 @@
 
 namespace queen::app {
 namespace {
-
-std::string joined(const settings::Problems& problems) {
-    std::string text;
-    for (const auto& problem : problems) {
-        text += (text.empty() ? "" : "\n") + problem;
-    }
-    return text;
-}
 
 /// A sanitizer slows a correct plugin enough to get it paused, and cannot check a paused plugin.
 pluginhost::PluginHost::Config with_limits(pluginhost::PluginHost::Config config) {
@@ -51,7 +44,7 @@ Result<void> BrokerApp::Parts::validate_plugins(const std::stop_token&) {
         Poco::Logger::get("queend").warning(warning);
     }
     if (!problems.empty()) {
-        return fail(Errc::invalid_argument, joined(problems));
+        return fail(Errc::invalid_argument, joined(problems, "\n"));
     }
     return {};
 }
@@ -82,7 +75,7 @@ Result<void> BrokerApp::Parts::load_plugins(const std::stop_token&) {
         std::move(services));
     const auto problems = plugins->load(settings.plugins);
     if (!problems.empty()) {
-        return fail(Errc::invalid_argument, joined(problems));
+        return fail(Errc::invalid_argument, joined(problems, "\n"));
     }
     route_sources(settings);
     log_plugins();

@@ -1,6 +1,7 @@
 #include "auth/fetch.hpp"
 
 #include "base/clock.hpp"
+#include "base/text/formatted.hpp"
 
 #include <Poco/Net/Context.h>
 #include <Poco/Net/HTTPClientSession.h>
@@ -62,8 +63,8 @@ Result<std::string> get(const std::string& url, std::chrono::milliseconds timeou
     Poco::Net::HTTPResponse response;
     std::istream& body = session->receiveResponse(response);
     if (response.getStatus() != Poco::Net::HTTPResponse::HTTP_OK) {
-        return fail(Errc::unavailable, url + " returned status " +
-                                           std::to_string(static_cast<int>(response.getStatus())));
+        return fail(Errc::unavailable, formatted("{} returned status {}", url,
+                                                 static_cast<int>(response.getStatus())));
     }
     const Clock& clock = SystemClock::instance();
     const SteadyTime end = clock.now() + 2 * timeout;

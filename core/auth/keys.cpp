@@ -4,6 +4,7 @@
 #include "base/assert.hpp"
 #include "base/json/json.hpp"
 #include "base/text/base64.hpp"
+#include "base/text/formatted.hpp"
 
 #include <openssl/bn.h>
 #include <openssl/core_names.h>
@@ -153,8 +154,8 @@ bool big_enough(const EVP_PKEY* key) {
 }
 
 std::string short_rsa(const EVP_PKEY* key) {
-    return "an RSA key of " + std::to_string(EVP_PKEY_get_bits(key)) +
-           " bits is too short; allowed: at least " + std::to_string(kMinRsaBits);
+    return formatted("an RSA key of {} bits is too short; allowed: at least {}",
+                     EVP_PKEY_get_bits(key), kMinRsaBits);
 }
 
 /// Returns nullopt if the key is malformed or of an unsupported type.
@@ -210,7 +211,7 @@ Result<Key> Key::from_pem(std::string_view pem) {
     const auto key = shared(PEM_read_bio_PUBKEY(bio.get(), nullptr, no_passphrase, nullptr));
     if (!key) {
         return unfit(
-            pem.find("PRIVATE KEY") != std::string_view::npos
+            pem.contains("PRIVATE KEY")
                 ? "this is a private key; provide the public key in PEM format (BEGIN PUBLIC KEY)"
             : pem.size() < 200 ? "invalid Ed public key PEM" // an Ed key has about 110 bytes
                                : "invalid RSA public key PEM");

@@ -3,6 +3,7 @@
 #include "auth/tls_context.hpp"
 
 #include "auth/openssl.hpp"
+#include "base/text/formatted.hpp"
 
 #include <Poco/DateTimeFormat.h>
 #include <Poco/DateTimeFormatter.h>
@@ -41,8 +42,7 @@ Result<std::vector<Certificate>> read_certificates(const Pem& pem) {
         certificates.emplace_back(next);
     }
     if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) { // the normal end
-        return invalid(pem,
-                       "certificate " + std::to_string(certificates.size() + 1) + " is damaged");
+        return invalid(pem, formatted("certificate {} is damaged", certificates.size() + 1));
     }
     if (certificates.empty()) {
         return invalid(pem, "contains no PEM certificate");

@@ -299,8 +299,7 @@ std::expected<Verifier::Header, Refusal> Verifier::read_header(std::string_view 
 /// time, but never supplies an HMAC secret.
 bool Verifier::offered(Family family) const {
     return (published_ && family != Family::hmac) ||
-           std::any_of(keys_.begin(), keys_.end(),
-                       [&](const Key& key) { return key.family() == family; });
+           std::ranges::any_of(keys_, [&](const Key& key) { return key.family() == family; });
 }
 
 std::expected<void, Refusal> Verifier::check_signature(const Header& header, std::string_view text,

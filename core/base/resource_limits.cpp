@@ -16,7 +16,7 @@ namespace {
 namespace fs = std::filesystem;
 
 bool list_contains(const std::string& list, const std::string& item) {
-    return ("," + list + ",").find("," + item + ",") != std::string::npos;
+    return ("," + list + ",").contains("," + item + ",");
 }
 
 /// The process's cgroup for a v1 controller, or its v2 cgroup if `controller` is empty.

@@ -51,7 +51,7 @@ void Meshes::set(std::vector<Entry> entries) {
 std::vector<Meshes::StartFailure> Meshes::replace(std::vector<Entry> wanted) {
     const Snapshot current = snapshot();
     for (const Entry& entry : *current) {
-        if (std::ranges::count(wanted, entry.link, &Entry::link) == 0) {
+        if (!std::ranges::contains(wanted, entry.link, &Entry::link)) {
             entry.link->stop();
         }
     }

@@ -91,7 +91,7 @@ void SegmentCache::find(const Partition& partition, std::vector<SegmentPtr>& fou
     const std::lock_guard lock(mutex_);
     if (const auto list = by_partition_.find(key); list != by_partition_.end()) {
         for (const SegmentPtr& segment : list->second) {
-            if (!segment->damaged() && std::ranges::find(found, segment) == found.end()) {
+            if (!segment->damaged() && !std::ranges::contains(found, segment)) {
                 found.push_back(segment);
             }
         }

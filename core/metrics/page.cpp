@@ -41,7 +41,7 @@ std::vector<std::string_view> split(std::string_view names) {
 
 bool fits_a_figure(std::string_view name) {
     return !name.empty() && name.size() <= kFigureNameBytes &&
-           std::all_of(name.begin(), name.end(), [](char c) {
+           std::ranges::all_of(name, [](char c) {
                return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
            });
 }

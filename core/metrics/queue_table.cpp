@@ -104,8 +104,7 @@ QueueTable::LastMinute QueueTable::last_minute() {
     if (other != QueueFigures{}) {
         out.lines.push_back({std::string(kOtherQueues), other});
     }
-    std::sort(out.lines.begin(), out.lines.end(),
-              [](const Line& a, const Line& b) { return a.queue < b.queue; });
+    std::ranges::sort(out.lines, [](const Line& a, const Line& b) { return a.queue < b.queue; });
     return out;
 }
 
@@ -118,14 +117,14 @@ bounded(std::vector<std::pair<std::string, std::uint64_t>> by_queue, std::size_t
     }
     std::vector<std::pair<std::string, std::uint64_t>> out(sums.begin(), sums.end());
     if (out.size() > most) {
-        std::sort(out.begin(), out.end(), [](const auto& a, const auto& b) {
+        std::ranges::sort(out, [](const auto& a, const auto& b) {
             return a.second != b.second ? a.second > b.second : a.first < b.first;
         });
         for (std::size_t i = most; i < out.size(); ++i) {
             other += out[i].second;
         }
         out.resize(most);
-        std::sort(out.begin(), out.end());
+        std::ranges::sort(out);
     }
     if (other > 0) {
         out.emplace_back(kOtherQueues, other);

@@ -1,5 +1,7 @@
 #include "metrics/rates.hpp"
 
+#include "base/text/formatted.hpp"
+
 #include <cstdio>
 
 namespace queen::metrics {
@@ -51,9 +53,8 @@ std::string rates_line(const Rates& rates, const Sample& sample) {
 
 std::string sizes_line(const Sample& sample) {
     constexpr std::uint64_t kMebibyte = 1u << 20;
-    return "sizes resident_mib=" + std::to_string(sample.resident_bytes / kMebibyte) +
-           " connections=" + std::to_string(sample.connections) +
-           " queues=" + std::to_string(sample.queues);
+    return formatted("sizes resident_mib={} connections={} queues={}",
+                     sample.resident_bytes / kMebibyte, sample.connections, sample.queues);
 }
 
 void RateWatch::start() {

@@ -10,8 +10,7 @@ namespace {
 
 /// Python writes the float 5 as 5.0, and JavaScript as 5.
 std::string_view without_zero_fraction(std::string_view number) {
-    if (number.find('.') == std::string_view::npos ||
-        number.find_first_of("eE") != std::string_view::npos) {
+    if (!number.contains('.') || number.find_first_of("eE") != std::string_view::npos) {
         return number;
     }
     number = number.substr(0, number.find_last_not_of('0') + 1);

@@ -1,5 +1,6 @@
 #include "model/customers.hpp"
 
+#include "base/text/formatted.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>
@@ -48,8 +49,7 @@ bool matches_key(std::string_view pattern, std::string_view key) {
 }
 
 std::string with_priority(std::string_view customer, int priority) {
-    return std::string(customer) +
-           (priority > 0 ? " (priority " + std::to_string(priority) + ")" : "");
+    return std::string(customer) + (priority > 0 ? formatted(" (priority {})", priority) : "");
 }
 
 void Waits::add(std::chrono::nanoseconds wait, std::uint32_t jobs) {

@@ -3,6 +3,7 @@
 #include "base/assert.hpp"
 #include "base/json/json.hpp"
 #include "base/text/base64.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 #include <openssl/crypto.h>
@@ -77,8 +78,8 @@ Result<void> Cipher::add_key(std::string_view hex) {
     }
     if (!valid) {
         return fail(Errc::invalid_argument,
-                    "the key must be exactly 64 hex digits (256 bits); got " +
-                        std::to_string(hex.size()) + " characters");
+                    formatted("the key must be exactly 64 hex digits (256 bits); got {} characters",
+                              hex.size()));
     }
     return {};
 }

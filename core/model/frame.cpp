@@ -8,6 +8,7 @@
 //   the rest  payload
 #include "model/frame.hpp"
 
+#include "base/text/formatted.hpp"
 #include "model/names.hpp"
 
 #include <algorithm>
@@ -172,10 +173,9 @@ Result<std::vector<Frame>> parse_frames(std::string_view bytes) {
         const auto body = length ? cursor.bytes(*length) : std::nullopt;
         const auto frame = body ? parse_body(*body) : std::nullopt;
         if (!frame) {
-            return fail(Errc::corrupt, "segment is damaged: frame " +
-                                           std::to_string(frames.size()) + " at byte " +
-                                           std::to_string(at) + " of " +
-                                           std::to_string(bytes.size()) + " does not parse");
+            return fail(Errc::corrupt,
+                        formatted("segment is damaged: frame {} at byte {} of {} does not parse",
+                                  frames.size(), at, bytes.size()));
         }
         frames.push_back(*frame);
     }

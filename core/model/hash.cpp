@@ -1,5 +1,6 @@
 #include "model/hash.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 #include <xxhash.h>
@@ -21,7 +22,7 @@ TxnHash hash_transaction_id(std::string_view id) noexcept {
 std::string digest_of(std::span<const std::string> parts) {
     std::string all;
     for (const std::string& part : parts) {
-        all += std::to_string(part.size()) + ':' + part;
+        all += formatted("{}:{}", part.size(), part);
     }
     return to_hex(hash_transaction_id(all).view());
 }

@@ -1,5 +1,6 @@
 #include "model/names.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 namespace queen {
@@ -32,8 +33,7 @@ Result<void> check_characters(std::string_view field, std::string_view text) {
 }
 
 std::string over(std::string_view field, std::size_t limit, std::size_t size) {
-    return std::string(field) + " is longer than " + std::to_string(limit) + " bytes (" +
-           std::to_string(size) + ")";
+    return formatted("{} is longer than {} bytes ({})", field, limit, size);
 }
 
 } // namespace

@@ -1,5 +1,7 @@
 #include "model/queue_options.hpp"
 
+#include "base/text/formatted.hpp"
+
 #include <algorithm>
 
 namespace queen {
@@ -111,14 +113,11 @@ const QueueOption* find_queue_option(std::string_view name) {
 }
 
 bool is_queue_label(std::string_view name) {
-    return std::ranges::find(kQueueLabels, name) != kQueueLabels.end();
+    return std::ranges::contains(kQueueLabels, name);
 }
 
 std::string queue_option_names() {
-    std::string names;
-    for (const std::string_view label : kQueueLabels) {
-        names.append(names.empty() ? "" : ", ").append(label);
-    }
+    std::string names = joined(kQueueLabels);
     for (const QueueOption& option : kOptions) {
         names.append(", ").append(option.name);
     }

@@ -1,6 +1,7 @@
 #include "model/segment.hpp"
 
 #include "base/assert.hpp"
+#include "base/text/formatted.hpp"
 #include "model/frame.hpp"
 
 #include <zstd.h>
@@ -45,7 +46,7 @@ std::unexpected<Error> corrupt(std::string_view why) {
 }
 
 std::unexpected<Error> too_large(std::size_t limit) {
-    return corrupt("it is over " + std::to_string(limit) + " bytes when decompressed");
+    return corrupt(formatted("it is over {} bytes when decompressed", limit));
 }
 
 Result<std::string> decompress_whole(std::string_view blob, std::size_t size) {

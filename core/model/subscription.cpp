@@ -40,7 +40,7 @@ Result<Subscription> parse_subscription(std::string_view mode, std::string_view 
     const auto word = lower_case(trimmed(mode));
     if (word == "all" || word == "from_beginning") {
         subscription.mode = Subscription::Mode::all;
-    } else if (std::ranges::find(kFreshSpellings, word) != kFreshSpellings.end()) {
+    } else if (std::ranges::contains(kFreshSpellings, word)) {
         subscription.mode = Subscription::Mode::fresh;
     } else if (!word.empty()) {
         return fail(Errc::invalid_argument, "subscriptionMode must be \"all\" or \"new\"");

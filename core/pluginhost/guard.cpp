@@ -1,6 +1,7 @@
 #include "pluginhost/guard.hpp"
 
 #include "base/eviction.hpp"
+#include "base/text/formatted.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -215,8 +216,7 @@ void Guard::count(Fault fault, std::string_view detail, std::uint64_t times) noe
     }
     try {
         services_.log(plugin_, QUEEN_LOG_WARNING,
-                      "fault=" + std::string(to_string(fault)) + " count=" + std::to_string(nth) +
-                          " in=\"" + std::string(detail) + "\"");
+                      formatted("fault={} count={} in=\"{}\"", to_string(fault), nth, detail));
     } catch (const std::exception&) {
         // There is no memory for the log line. The violation has still been counted.
         return;

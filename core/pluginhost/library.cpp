@@ -1,6 +1,7 @@
 #include "pluginhost/library.hpp"
 
 #include "base/descriptor.hpp"
+#include "base/text/formatted.hpp"
 #include "model/hash.hpp"
 #include "pluginhost/crash_report.hpp"
 #include "pluginhost/isolation/child.hpp"
@@ -238,9 +239,8 @@ Result<void> Library::read_entry(const void* symbol) {
     std::uint32_t size = 0;
     std::memcpy(&size, symbol, sizeof size); // read only the first field; the rest may be missing
     if (!has_field(size, &queen_plugin_entry::table)) {
-        return fail(Errc::corrupt, "has an entry of " + std::to_string(size) +
-                                       " bytes, this broker needs " +
-                                       std::to_string(sizeof(queen_plugin_entry)));
+        return fail(Errc::corrupt, formatted("has an entry of {} bytes, this broker needs {}", size,
+                                             sizeof(queen_plugin_entry)));
     }
     const auto& entry = *static_cast<const queen_plugin_entry*>(symbol);
     if (entry.table == nullptr) {
@@ -278,9 +278,8 @@ Result<Table> read_table(const void* factory, const TableRule<Table>& rule) {
     std::uint32_t size = 0;
     std::memcpy(&size, factory, sizeof size);
     if (size < rule.bytes) {
-        return fail(Errc::corrupt, std::string("has a ") + rule.kind + " table of " +
-                                       std::to_string(size) + " bytes, which ends before " +
-                                       rule.last);
+        return fail(Errc::corrupt, formatted("has a {} table of {} bytes, which ends before {}",
+                                             rule.kind, size, rule.last));
     }
     Table table{};
     // Copy only whole pointers, in case `size` ends in the middle of a field.

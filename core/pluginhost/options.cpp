@@ -1,5 +1,6 @@
 #include "pluginhost/options.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text_input.hpp"
 #include "settings/environment.hpp"
 #include "settings/secrets.hpp"
@@ -35,7 +36,7 @@ std::optional<std::string> pack_list(const std::string& text) {
     }
     std::string packed;
     for (const Node& item : list.items) {
-        if (!item.is(Node::Kind::scalar) || item.text.find('\0') != std::string::npos) {
+        if (!item.is(Node::Kind::scalar) || item.text.contains('\0')) {
             return std::nullopt;
         }
         packed.append(item.text).push_back('\0');
@@ -57,7 +58,7 @@ Result<OptionValue> read_value(const OptionSpec& option, const std::string& text
     };
     switch (option.type) {
     case QUEEN_OPTION_STRING:
-        if (text.find('\0') != std::string::npos) {
+        if (text.contains('\0')) {
             return wrong("contains a NUL byte");
         }
         return value;
@@ -136,9 +137,8 @@ usable(const settings::PluginSettings& plugin, const std::vector<OptionSpec>& ta
        settings::Problems& problems) {
     std::map<std::string_view, const settings::PluginSettings::Value*> first;
     for (const auto& [name, value] : plugin.options) {
-        const auto option =
-            std::find_if(table.begin(), table.end(),
-                         [&key = name](const OptionSpec& row) { return row.name == key; });
+        const auto option = std::ranges::find_if(
+            table, [&key = name](const OptionSpec& row) { return row.name == key; });
         if (option == table.end()) {
             problems.push_back(problem(value.key_place, plugin.name, name,
                                        "is not an option; " + known_names(table)));
@@ -222,8 +222,8 @@ std::string allowed(const OptionSpec& option) {
 Result<std::vector<OptionSpec>> read_option_table(const queen_option* rows, std::size_t count) {
     constexpr std::size_t kMost = 1000; // a larger count was probably never initialized
     if (count > kMost || (count > 0 && rows == nullptr)) {
-        return bad_table("it declares " + std::to_string(count) + " rows" +
-                         (count > kMost ? "" : " but provides none"));
+        return bad_table(
+            formatted("it declares {} rows{}", count, count > kMost ? "" : " but provides none"));
     }
     std::vector<OptionSpec> table;
     for (std::size_t i = 0; i < count; ++i) {
@@ -233,8 +233,8 @@ Result<std::vector<OptionSpec>> read_option_table(const queen_option* rows, std:
             return bad_table(at + " has no name");
         }
         if (row.type < QUEEN_OPTION_INT || row.type > QUEEN_OPTION_LIST) {
-            return bad_table(at + " (" + row.name + ") has type " + std::to_string(row.type) +
-                             "; valid types are 1 to 5");
+            return bad_table(
+                formatted("{} ({}) has type {}; valid types are 1 to 5", at, row.name, row.type));
         }
         OptionSpec option;
         option.name = row.name;
@@ -253,8 +253,8 @@ Result<std::vector<OptionSpec>> read_option_table(const queen_option* rows, std:
         if (bounded && option.min > option.max) {
             return bad_table(at + " (" + option.name + ") has a minimum above its maximum");
         }
-        if (std::any_of(table.begin(), table.end(),
-                        [&](const OptionSpec& other) { return other.name == option.name; })) {
+        if (std::ranges::any_of(
+                table, [&](const OptionSpec& other) { return other.name == option.name; })) {
             return bad_table(at + " repeats the name " + option.name);
         }
         if (option.fallback) {

@@ -27,7 +27,7 @@ bool names_an_option(const std::string& error, const settings::PluginSettings& p
                      const settings::Settings& settings) {
     const auto path = find_library(settings.plugin_folders, plugin.path).value_or(plugin.path);
     return std::ranges::any_of(inspect(path, plugin.isolate).options, [&](const auto& option) {
-        return error.find(problem({}, plugin.name, option.name, "")) != std::string::npos;
+        return error.contains(problem({}, plugin.name, option.name, ""));
     });
 }
 

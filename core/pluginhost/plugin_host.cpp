@@ -1,6 +1,7 @@
 #include "pluginhost/plugin_host.hpp"
 
 #include "base/assert.hpp"
+#include "base/text/formatted.hpp"
 #include "pluginhost/content.hpp"
 #include "pluginhost/isolation/isolated_source.hpp"
 #include "pluginhost/reseed_gate.hpp"
@@ -12,14 +13,6 @@ namespace queen::pluginhost {
 namespace {
 
 /// Joins error messages into one string for the status of a rejected plugin.
-std::string joined(const settings::Problems& problems) {
-    std::string text;
-    for (const std::string& problem : problems) {
-        text += (text.empty() ? "" : "; ") + problem;
-    }
-    return text;
-}
-
 bool same_values(const OptionValues& a, const OptionValues& b) {
     return std::ranges::equal(a, b, [](const auto& x, const auto& y) {
         return x.first == y.first && x.second.text == y.second.text &&
@@ -186,7 +179,7 @@ settings::Problems PluginHost::load(const std::vector<settings::PluginSettings>&
         refused.place = settings.place;
         refused.refused.name = settings.name;
         refused.refused.path = find_library(config_.folders, settings.path).value_or(settings.path);
-        refused.refused.verdict = joined(loaded.error());
+        refused.refused.verdict = joined(loaded.error(), "; ");
         plugins_.push_back(std::move(refused));
         all.insert(all.end(), loaded.error().begin(), loaded.error().end());
     }
@@ -253,7 +246,7 @@ settings::Problems PluginHost::stage(Instance::Parts parts, std::vector<Plugin>&
 
 void PluginHost::commit(std::vector<Plugin> next) {
     for (const Plugin& old : plugins_) {
-        if (old.source && std::ranges::count(next, old.source, &Plugin::source) == 0) {
+        if (old.source && !std::ranges::contains(next, old.source, &Plugin::source)) {
             old.reseeds->close();
         }
     }
@@ -277,7 +270,7 @@ void PluginHost::commit(std::vector<Plugin> next) {
 bool PluginHost::unload(std::string_view name) {
     Plugin dropped; // destroyed after the unlock, because that calls into the plugin
     const std::lock_guard lock(mutex_);
-    const auto found = std::find_if(plugins_.begin(), plugins_.end(), [&](const Plugin& plugin) {
+    const auto found = std::ranges::find_if(plugins_, [&](const Plugin& plugin) {
         return plugin.library != nullptr && plugin.name == name;
     });
     if (found == plugins_.end()) {

@@ -1,5 +1,7 @@
 #include "pluginhost/stamp.hpp"
 
+#include "base/text/formatted.hpp"
+
 #include <queen/plugin/entry.hpp>
 
 #include <elf.h>
@@ -134,8 +136,9 @@ Result<void> check_segments(const FileReader& file, const Elf64_Ehdr& header) {
     }
     for (const Elf64_Phdr& segment : segments) {
         if (segment.p_type == PT_LOAD && !file.inside(segment.p_offset, segment.p_filesz)) {
-            return reject_file("is truncated: it has " + std::to_string(file.size()) +
-                               " bytes, but an ELF segment extends beyond that");
+            return reject_file(
+                formatted("is truncated: it has {} bytes, but an ELF segment extends beyond that",
+                          file.size()));
         }
     }
     return {};
@@ -187,7 +190,7 @@ Result<std::string> field_text(const char (&field)[N], const char* what) {
 }
 
 std::string version_text(std::uint16_t major, std::uint16_t minor) {
-    return std::to_string(major) + "." + std::to_string(minor);
+    return formatted("{}.{}", major, minor);
 }
 
 std::string sanitizer_text(std::uint32_t build) {
@@ -247,8 +250,9 @@ Result<Stamp> read_stamp(int descriptor) {
         return reject_file("is not a Queen plugin (its ABI metadata has the wrong magic number)");
     }
     if (raw.size < kLeastBytes) {
-        return reject_file("is damaged: its ABI metadata declares " + std::to_string(raw.size) +
-                           " bytes, but this broker needs " + std::to_string(kLeastBytes));
+        return reject_file(
+            formatted("is damaged: its ABI metadata declares {} bytes, but this broker needs {}",
+                      raw.size, kLeastBytes));
     }
     Stamp stamp;
     stamp.abi_major = raw.abi_major;

@@ -28,7 +28,7 @@ std::string_view error_text(const queen_str& error) noexcept {
         }
         text = text.substr(0, end);
     }
-    if (text.find('\0') != std::string_view::npos || !valid_utf8(text)) {
+    if (text.contains('\0') || !valid_utf8(text)) {
         return "the timer driver's error message is not valid text";
     }
     return text;

@@ -1,5 +1,6 @@
 #include "settings/address.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "settings/values.hpp"
 
@@ -30,8 +31,7 @@ Result<Address> parse_address(std::string_view text) {
     std::string_view host = text.substr(0, colon);
     const std::string_view port_text = text.substr(colon + 1);
     const bool digits = !port_text.empty() && port_text.size() <= 5 &&
-                        std::all_of(port_text.begin(), port_text.end(),
-                                    [](char c) { return c >= '0' && c <= '9'; });
+                        std::ranges::all_of(port_text, [](char c) { return c >= '0' && c <= '9'; });
     const auto port = digits ? parse_int(port_text) : std::nullopt;
     if (!port || *port > 65535) {
         return fail(Errc::invalid_argument,
@@ -53,8 +53,8 @@ Result<Address> parse_address(std::string_view text) {
 }
 
 std::string format_address(const Address& address) {
-    const bool v6 = address.host.find(':') != std::string::npos;
-    return (v6 ? "[" + address.host + "]" : address.host) + ":" + std::to_string(address.port);
+    const bool v6 = address.host.contains(':');
+    return formatted("{}:{}", v6 ? "[" + address.host + "]" : address.host, address.port);
 }
 
 } // namespace queen::settings

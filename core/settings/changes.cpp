@@ -16,7 +16,7 @@ std::vector<Change> compare(const std::vector<Effective>& before,
         }
     }
     for (const Effective& old : before) {
-        if (std::ranges::find(after, old.name, &Effective::name) == after.end()) {
+        if (!std::ranges::contains(after, old.name, &Effective::name)) {
             changes.push_back({old.name, old.value, std::nullopt});
         }
     }

@@ -1,5 +1,6 @@
 #include "settings/connection.hpp"
 
+#include "base/text/formatted.hpp"
 #include "settings/connection_values.hpp"
 #include "settings/values.hpp"
 
@@ -194,8 +195,8 @@ std::string masked_connection(const std::string& text) {
         // Part of a badly escaped URI password can end up in another field: in the host after an @,
         // and in the port or database name after a : or /. Such a field is masked too.
         const std::string_view keyword = o->keyword;
-        const bool stray = (keyword == "host" || keyword == "port" || keyword == "dbname") &&
-                           value.find('@') != std::string_view::npos;
+        const bool stray =
+            (keyword == "host" || keyword == "port" || keyword == "dbname") && value.contains('@');
         const bool plain = value.find_first_of(" '\\") == std::string_view::npos;
         out += out.empty() ? "" : " ";
         out += std::string(keyword) + "=";
@@ -220,7 +221,7 @@ Result<void> check_certificates(std::string_view pem) {
         ++found;
         if (!der || !whole_sequence(*der)) {
             return fail(Errc::invalid_argument,
-                        "certificate " + std::to_string(found) + " of the text is damaged or cut");
+                        formatted("certificate {} of the text is damaged or cut", found));
         }
         at = pem.find(kBegin, end);
     }
@@ -240,8 +241,8 @@ void check_connection_variables(const Environment& env, std::vector<std::string>
     // These belong to PostgreSQL's own tools and container images.
     constexpr std::array kForeign{"PG_COLOR", "PG_COLORS", "PG_CONFIG", "PG_MAJOR", "PG_VERSION"};
     for (const auto& [name, value] : env) {
-        if (!name.starts_with("PG_") || value.empty() || std::ranges::count(kVariables, name) > 0 ||
-            std::ranges::count(kForeign, name) > 0) {
+        if (!name.starts_with("PG_") || value.empty() || std::ranges::contains(kVariables, name) ||
+            std::ranges::contains(kForeign, name)) {
             continue;
         }
         std::string warning = "environment " + name + ": is not a known variable and has no effect";

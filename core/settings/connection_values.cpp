@@ -54,7 +54,7 @@ Result<void> check_connection_value(std::string_view keyword, std::string_view v
     if (keyword == "port" && any_item(value, is_invalid_port)) {
         return must_be("a number from 1 to 65535");
     }
-    if (std::ranges::count(kIntegers, keyword) > 0 && !integer(value)) {
+    if (std::ranges::contains(kIntegers, keyword) && !integer(value)) {
         return must_be("an integer without a unit");
     }
     for (const auto& [name, choices] : kChoices) {

@@ -43,9 +43,8 @@ constexpr std::array<std::string_view, 19> kUnsupported{
 /// Whether a row of the option table reads this variable.
 bool is_option(std::string_view name) {
     const auto all = options();
-    return std::any_of(all.begin(), all.end(), [&](const Option& option) {
-        return std::find(option.env.begin(), option.env.end(), name) != option.env.end();
-    });
+    return std::ranges::any_of(
+        all, [&](const Option& option) { return std::ranges::contains(option.env, name); });
 }
 
 } // namespace
@@ -80,8 +79,7 @@ Environment without_service_links(const Environment& env, std::vector<std::strin
     for (const auto& [name, value] : env) {
         if (!is_service_link(env, name)) {
             rest.emplace(name, value);
-        } else if (name == "PG_PORT" ||
-                   std::ranges::count(kOfPlugins, name, &OfPlugins::name) > 0) {
+        } else if (name == "PG_PORT" || std::ranges::contains(kOfPlugins, name, &OfPlugins::name)) {
             warnings.push_back("environment " + name +
                                ": is ignored because it holds a service address, not a port; in "
                                "Kubernetes, set enableServiceLinks: false");
@@ -93,12 +91,10 @@ Environment without_service_links(const Environment& env, std::vector<std::strin
 void check_other_variables(const Environment& env, std::vector<std::string>& warnings) {
     check_connection_variables(env, warnings);
     for (const auto& [name, value] : env) {
-        const bool of_plugins =
-            std::any_of(kOfPlugins.begin(), kOfPlugins.end(),
-                        [&](const OfPlugins& variable) { return variable.name == name; });
-        const bool unsupported =
-            std::any_of(kUnsupported.begin(), kUnsupported.end(),
-                        [&](std::string_view beginning) { return name.starts_with(beginning); });
+        const bool of_plugins = std::ranges::any_of(
+            kOfPlugins, [&](const OfPlugins& variable) { return variable.name == name; });
+        const bool unsupported = std::ranges::any_of(
+            kUnsupported, [&](std::string_view beginning) { return name.starts_with(beginning); });
         if (!value.empty() && unsupported && !of_plugins && !is_option(name)) {
             warnings.push_back("environment " + name +
                                ": is not supported by this version and has no effect");

@@ -1,4 +1,5 @@
 #pragma once
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "model/names.hpp"
 #include "settings/layers.hpp"
@@ -16,15 +17,12 @@ public:
     Fields(Layers& layers, std::string_view option, const Node& map,
            std::initializer_list<std::string_view> keys)
         : layers_(layers), option_(option), map_(map) {
-        std::string allowed;
-        for (const auto key : keys) {
-            allowed.append(allowed.empty() ? "" : ", ").append(key);
-        }
+        const std::string allowed = joined(keys);
         if (!map.is(Node::Kind::map)) {
             layers.complain(map.place, option_, "expected a map of " + allowed);
         }
         for (const Node& member : map.members) {
-            if (std::ranges::find(keys, member.key) == keys.end()) {
+            if (!std::ranges::contains(keys, member.key)) {
                 layers.complain(member.key_place, option_,
                                 shown(member.key) + " is unknown; allowed here: " + allowed);
             } else if (find(member.key) != &member) {

@@ -2,6 +2,7 @@
 
 #include "base/assert.hpp"
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "settings/builtin.hpp"
 #include "settings/connection.hpp"
 #include "settings/environment.hpp"
@@ -23,7 +24,7 @@ constexpr std::string_view kDatabaseUrl = "database.url";
 
 bool is_section(std::string_view name) {
     const auto all = options();
-    return std::any_of(all.begin(), all.end(), [&](const Option& option) {
+    return std::ranges::any_of(all, [&](const Option& option) {
         return option.name.starts_with(name) && option.name.size() > name.size() &&
                option.name[name.size()] == '.';
     });
@@ -36,20 +37,12 @@ std::vector<std::string> keys_of(const std::string& prefix) {
         if (option.name.starts_with(prefix)) {
             const std::string_view rest = option.name.substr(prefix.size());
             std::string key(rest.substr(0, rest.find('.')));
-            if (std::find(keys.begin(), keys.end(), key) == keys.end()) {
+            if (!std::ranges::contains(keys, key)) {
                 keys.push_back(std::move(key));
             }
         }
     }
     return keys;
-}
-
-std::string joined(const std::vector<std::string>& words) {
-    std::string out;
-    for (const std::string& word : words) {
-        out += (out.empty() ? "" : ", ") + word;
-    }
-    return out;
 }
 
 /// Suggests a replacement for an unknown key. It prefers a similar key in the same section, then an
@@ -70,7 +63,7 @@ std::string suggestion(const std::string& key, const std::string& prefix) {
 }
 
 bool plugin_name_ok(std::string_view name) {
-    return !name.empty() && name.size() <= 64 && std::all_of(name.begin(), name.end(), [](char c) {
+    return !name.empty() && name.size() <= 64 && std::ranges::all_of(name, [](char c) {
         return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
                c == '_' || c == '-' || c == '.';
     });
@@ -155,8 +148,8 @@ void Layers::read_section(const Node& map, const std::string& prefix) {
         const auto [first, fresh] = seen.emplace(member.key, &member);
         if (!fresh) {
             complain(member.key_place, name,
-                     "is repeated, first at line " + std::to_string(first->second->key_place.line) +
-                         "; allowed: once");
+                     formatted("is repeated, first at line {}; allowed: once",
+                               first->second->key_place.line));
             continue;
         }
         read_member(member, name, prefix);
@@ -298,14 +291,15 @@ std::vector<PluginSettings> Layers::read_plugins(const std::string& list_name, c
             continue;
         }
         PluginSettings plugin = read_plugin(list_name, item);
-        const auto twin =
-            std::find_if(plugins.begin(), plugins.end(), [&](const PluginSettings& other) {
-                return !plugin.name.empty() && other.name == plugin.name;
-            });
+        const auto twin = std::ranges::find_if(plugins, [&](const PluginSettings& other) {
+            return !plugin.name.empty() && other.name == plugin.name;
+        });
         if (twin != plugins.end()) {
-            complain(plugin.place, list_name,
-                     "the name " + shown(plugin.name) + " is repeated, first at line " +
-                         std::to_string(twin->place.line) + "; give each plugin a unique name");
+            complain(
+                plugin.place, list_name,
+                formatted(
+                    "the name {} is repeated, first at line {}; give each plugin a unique name",
+                    shown(plugin.name), twin->place.line));
         }
         plugins.push_back(std::move(plugin));
     }
@@ -322,8 +316,8 @@ PluginSettings Layers::read_plugin(const std::string& list_name, const Node& map
         const auto [first, fresh] = seen.emplace(member.key, &member);
         if (!fresh) {
             complain(member.key_place, name,
-                     "is repeated, first at line " + std::to_string(first->second->key_place.line) +
-                         "; allowed: once");
+                     formatted("is repeated, first at line {}; allowed: once",
+                               first->second->key_place.line));
         } else if (member.key == "options") {
             if (!member.is(Node::Kind::map) && !member.is(Node::Kind::null)) {
                 complain(member.place, name,

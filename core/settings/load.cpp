@@ -1,3 +1,4 @@
+#include "base/text/formatted.hpp"
 #include "base/text/text_input.hpp"
 #include "model/names.hpp"
 #include "settings/address.hpp"
@@ -123,11 +124,7 @@ void resolve_folders(Layers& layers) {
 }
 
 std::string format_list(const std::vector<std::string>& items) {
-    std::string out;
-    for (const std::string& item : items) {
-        out += (out.empty() ? "" : ", ") + item;
-    }
-    return "[" + out + "]";
+    return "[" + joined(items) + "]";
 }
 
 std::string text_of(const Option& option, const Value& value) {
@@ -163,9 +160,7 @@ std::string text_of(const Option& option, const Value& value) {
 /// The core does not know which plugin options are secret, so it guesses from the name.
 bool secret_name(std::string_view name) {
     constexpr std::array<std::string_view, 4> kWords{"secret", "password", "token", "key"};
-    return std::any_of(kWords.begin(), kWords.end(), [&](std::string_view word) {
-        return name.find(word) != std::string_view::npos;
-    });
+    return std::ranges::any_of(kWords, [&](std::string_view word) { return name.contains(word); });
 }
 
 std::size_t fingerprint(const std::string& text) {
@@ -190,7 +185,7 @@ std::vector<Effective> effective_of(const Layers& layers) {
             std::size_t index = 0;
             for (const RouteSettings& route : held.value.routes) {
                 const auto text = format_route(route);
-                out.push_back({std::string(option.name) + "[" + std::to_string(index++) + "]", text,
+                out.push_back({formatted("{}[{}]", option.name, index++), text,
                                to_string(route.place), fingerprint(text)});
             }
             continue;

@@ -1,3 +1,4 @@
+#include "base/text/formatted.hpp"
 #include "settings/address.hpp"
 #include "settings/table.hpp"
 #include "settings/values.hpp"
@@ -31,7 +32,7 @@ std::vector<std::string> split_choices(std::string_view choices) {
 
 Result<Value> read_choice(const Option& option, std::string_view text) {
     const auto choices = split_choices(option.choices);
-    if (std::find(choices.begin(), choices.end(), text) != choices.end()) {
+    if (std::ranges::contains(choices, text)) {
         Value value;
         value.text = text;
         return value;
@@ -66,8 +67,8 @@ Result<Value> check(const Option& option, std::string_view text) {
         if (text.empty()) {
             return fail(Errc::invalid_argument, "is empty");
         }
-        if (std::any_of(text.begin(), text.end(),
-                        [](char c) { return static_cast<unsigned char>(c) < 0x20; })) {
+        if (std::ranges::any_of(text,
+                                [](char c) { return static_cast<unsigned char>(c) < 0x20; })) {
             return fail(Errc::invalid_argument, shown(text) + " has control characters");
         }
         value.text = text;
@@ -181,10 +182,10 @@ Result<Value> explain(const Option& option, Result<Value> result) {
 std::string allowed(const Option& option) {
     switch (option.type) {
     case Type::whole:
-        return std::to_string(option.min) + " to " + std::to_string(option.max) +
-               (option.unit.empty() ? "" : " " + std::string(option.unit));
+        return formatted("{} to {}{}", option.min, option.max,
+                         option.unit.empty() ? "" : " " + std::string(option.unit));
     case Type::real:
-        return std::to_string(option.min) + " to " + std::to_string(option.max);
+        return formatted("{} to {}", option.min, option.max);
     case Type::duration:
         return format_duration(milliseconds(option.min)) + " to " +
                format_duration(milliseconds(option.max));
@@ -192,13 +193,8 @@ std::string allowed(const Option& option) {
         return format_size(option.min) + " to " + format_size(option.max);
     case Type::boolean:
         return option.fallback == kAuto ? "true, false or auto" : "true or false";
-    case Type::choice: {
-        std::string out;
-        for (const std::string& choice : split_choices(option.choices)) {
-            out += (out.empty() ? "" : ", ") + choice;
-        }
-        return out;
-    }
+    case Type::choice:
+        return joined(split_choices(option.choices));
     case Type::address:
         return "ADDRESS:PORT such as 127.0.0.1:6632 or [::1]:6632, port 0 to 65535";
     case Type::connection:
@@ -269,9 +265,8 @@ Result<Value> read_env_value(const Option& option, std::string_view text) {
                             text)
                 : Result<Value>(fail(number.error()));
         if (!result) {
-            result.error().message += "; allowed: " + std::to_string(option.min / scale) + " to " +
-                                      std::to_string(option.max / scale) + " " +
-                                      std::string(env_unit(option));
+            result.error().message += formatted("; allowed: {} to {} {}", option.min / scale,
+                                                option.max / scale, env_unit(option));
         }
         return result;
     }

@@ -1,6 +1,7 @@
 #include "settings/routes.hpp"
 
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "settings/fields.hpp"
 #include "settings/values.hpp"
 
@@ -39,7 +40,7 @@ void check_targets(const Fields& split, const RouteSettings& route) {
         return;
     }
     if (route.targets.size() > kMaxTargets) {
-        split.reject("targets", "a split has at most " + std::to_string(kMaxTargets) + " targets");
+        split.reject("targets", formatted("a split has at most {} targets", kMaxTargets));
         return;
     }
     for (const WaitTarget& target : route.targets) {
@@ -98,7 +99,7 @@ void read_split(const Fields& split, RouteSettings& route) {
         constexpr std::array<std::string_view, 6> kMetrics{"throughput", "wait",  "lag",
                                                            "claimTime",  "calls", "finish"};
         route.decide = node->text;
-        if (std::ranges::count(kMetrics, route.decide) == 0 || split.find("period") == nullptr) {
+        if (!std::ranges::contains(kMetrics, route.decide) || split.find("period") == nullptr) {
             split.reject("decide", "decide needs a period, and must be throughput, wait, lag, "
                                    "claimTime, calls or finish");
         }
@@ -181,10 +182,10 @@ std::vector<RouteSettings> read_routes(Layers& layers, const Node& list) {
         const auto earlier =
             std::ranges::find_if(routes, [&](const auto& other) { return shadows(other, route); });
         if (earlier != routes.end()) {
-            layers.warnings().push_back(to_string(route.place) +
-                                        ": candidates.routes: this route is never used, "
-                                        "because the route at line " +
-                                        std::to_string(earlier->place.line) + " matches first");
+            layers.warnings().push_back(
+                formatted("{}: candidates.routes: this route is never used, because the route at "
+                          "line {} matches first",
+                          to_string(route.place), earlier->place.line));
         }
         routes.push_back(std::move(route));
     }

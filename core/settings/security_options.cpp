@@ -1,6 +1,7 @@
 // The options for TLS, encryption, authentication and tenancy, and the checks across them.
 #include "settings/security_options.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "settings/units.hpp"
 #include "settings/values.hpp"
@@ -378,10 +379,11 @@ void check_encryption(Layers& layers) {
     const Held& others = layers.held(kOthers);
     const auto keys = split_keys(if_any(others.value.text));
     if (const auto bad = std::ranges::find_if_not(keys, is_hex_key); bad != keys.end()) {
-        layers.complain(others.place, kOthers,
-                        "entry " + std::to_string(bad - keys.begin() + 1) +
-                            " is not a valid key; allowed: keys of 64 hex digits, separated by "
-                            "commas or white space, or one file:PATH that lists them");
+        layers.complain(
+            others.place, kOthers,
+            formatted("entry {} is not a valid key; allowed: keys of 64 hex digits, separated by "
+                      "commas or white space, or one file:PATH that lists them",
+                      bad - keys.begin() + 1));
     } else if (!keys.empty() && key.value.text == kNone) {
         layers.complain(others.place, kOthers, "needs encryption.key");
     }
@@ -395,7 +397,7 @@ void check_tls(Layers& layers) {
         if (held.value.text == kNone) {
             continue;
         }
-        if (held.value.text.find("-----BEGIN ") == std::string::npos) {
+        if (!held.value.text.contains("-----BEGIN ")) {
             layers.complain(held.place, option,
                             "is not in PEM format; allowed: PEM text, or file:PATH of a PEM file");
         } else if (layers.held(needs).value.text == kNone && !layers.faulty(needs)) {

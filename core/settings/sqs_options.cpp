@@ -92,10 +92,10 @@ std::vector<SqsKey> read_sqs_keys(Layers& layers, const Node& list, const std::s
                    entry.place,         read_queues(fields)};
         if (key.id.find_first_of("/, ") != std::string::npos) { // they delimit it in a signature
             fields.reject("id", "id must not contain a slash, a comma or a space");
-        } else if (std::ranges::find(keys, key.id, &SqsKey::id) != keys.end()) {
+        } else if (std::ranges::contains(keys, key.id, &SqsKey::id)) {
             fields.reject("id", "id " + shown(key.id) + " is repeated");
         }
-        if (!key.role.empty() && std::ranges::find(kRoles, key.role) == kRoles.end()) {
+        if (!key.role.empty() && !std::ranges::contains(kRoles, key.role)) {
             fields.reject(
                 "role", "role must be admin, read-write, read-only, write-only or produce-consume");
         }

@@ -542,8 +542,8 @@ std::span<const Option> options() {
 
 const Option* find_option(std::string_view name) {
     const auto all = options();
-    const auto found = std::find_if(all.begin(), all.end(),
-                                    [&](const Option& option) { return option.name == name; });
+    const auto found =
+        std::ranges::find_if(all, [&](const Option& option) { return option.name == name; });
     return found == all.end() ? nullptr : &*found;
 }
 

@@ -44,8 +44,8 @@ Result<std::int64_t> with_unit(std::string_view text, const auto& units, std::st
     if (digits > 0 && name.empty()) {
         return fail(Errc::invalid_argument, shown(text) + " has no unit; " + std::string(example));
     }
-    const auto unit = std::find_if(units.begin(), units.end(),
-                                   [&](const Unit& known) { return known.name == name; });
+    const auto unit =
+        std::ranges::find_if(units, [&](const Unit& known) { return known.name == name; });
     if (digits == 0 || unit == units.end()) {
         return fail(Errc::invalid_argument, shown(text) + " is not valid; " + std::string(example));
     }

@@ -1,5 +1,6 @@
 #include "settings/yaml.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "base/text/text_input.hpp"
 
@@ -19,7 +20,7 @@ std::string to_string(const Place& place) {
     if (place.line <= 0) {
         return place.file;
     }
-    return place.file + ":" + std::to_string(place.line) + ":" + std::to_string(place.column);
+    return formatted("{}:{}:{}", place.file, place.line, place.column);
 }
 
 namespace yaml {
@@ -55,8 +56,8 @@ public:
         const auto line = static_cast<std::size_t>(mark.line);
         if (line < lines_.size()) {
             const auto before = lines_[line].substr(0, static_cast<std::size_t>(column));
-            column -= static_cast<int>(std::count_if(before.begin(), before.end(),
-                                                     [](char c) { return (c & 0xc0) == 0x80; }));
+            column -= static_cast<int>(
+                std::ranges::count_if(before, [](char c) { return (c & 0xc0) == 0x80; }));
         }
         return {file_, mark.line + 1, column + 1};
     }
@@ -67,9 +68,9 @@ public:
         // The parser often fails one line after the cause.
         for (auto i = last - (last > 0 ? 1 : 0); i <= last && i < lines_.size(); ++i) {
             const bool tab = lines_[i].find('\t') < lines_[i].find_first_not_of(" \t");
-            if (tab || lines_[i].find("\u00a0") != std::string_view::npos) {
-                return "; line " + std::to_string(i + 1) +
-                       (tab ? " is indented with a tab" : " contains a no-break space");
+            if (tab || lines_[i].contains("\u00a0")) {
+                return formatted("; line {}{}", i + 1,
+                                 tab ? " is indented with a tab" : " contains a no-break space");
             }
         }
         return {};
@@ -217,9 +218,11 @@ Result<std::string> decode(const std::string& file, const std::string& bytes) {
     for (const auto& [character, name] : kForbidden) {
         if (const auto at = text->find(character); at != std::string::npos) {
             const auto line = 1 + std::count(text->data(), text->data() + at, '\n');
-            return fail(Errc::invalid_argument,
-                        file + ":" + std::to_string(line) + ": contains the character " +
-                            std::string(name) + "; remove it or replace it with a line break");
+            return fail(
+                Errc::invalid_argument,
+                formatted(
+                    "{}:{}: contains the character {}; remove it or replace it with a line break",
+                    file, line, name));
         }
     }
     return text;

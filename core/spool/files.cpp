@@ -363,8 +363,8 @@ Result<void> Files::remove_oldest(const Records& rejected, bool damaged) {
 
 bool Files::contains(std::span<const PartitionHash> any_of) const {
     const std::lock_guard lock(mutex_);
-    return std::any_of(any_of.begin(), any_of.end(),
-                       [this](PartitionHash partition) { return last_file_.contains(partition); });
+    return std::ranges::any_of(
+        any_of, [this](PartitionHash partition) { return last_file_.contains(partition); });
 }
 
 Files::Usage Files::usage() const {

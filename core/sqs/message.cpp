@@ -2,6 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "base/text/base64.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "sqs/protocol/characters.hpp"
 #include "sqs/protocol/digest.hpp"
@@ -32,8 +33,7 @@ bool is_attribute_name(std::string_view name) {
     };
     return !name.empty() && name.size() <= kMaxNameBytes && std::ranges::all_of(name, allowed) &&
            is_allowed_text(name) && !name.starts_with('.') && !name.ends_with('.') &&
-           name.find("..") == std::string_view::npos && !has_prefix(name, "aws.") &&
-           !has_prefix(name, "amazon.");
+           !name.contains("..") && !has_prefix(name, "aws.") && !has_prefix(name, "amazon.");
 }
 
 bool is_number(std::string_view text) {
@@ -88,9 +88,10 @@ MessageAttributes read_attributes(Input& input, std::string_view member, bool sy
         }
     }
     if (attributes.size() > kMaxAttributes) {
-        input.reject({kInvalidParameterValue, "Number of message attributes [" +
-                                                  std::to_string(attributes.size()) +
-                                                  "] exceeds the allowed maximum [10]."});
+        input.reject(
+            {kInvalidParameterValue,
+             formatted("Number of message attributes [{}] exceeds the allowed maximum [10].",
+                       attributes.size())});
     }
     return attributes;
 }
@@ -116,7 +117,7 @@ MessageAttribute attribute_of(json::Value header) {
 /// A string that cannot be a body keeps its quotes and escapes.
 std::string body_of(std::string_view payload) {
     if (payload.starts_with('"')) {
-        const bool plain = payload.ends_with('"') && payload.find('\\') == std::string_view::npos;
+        const bool plain = payload.ends_with('"') && !payload.contains('\\');
         const auto document = plain ? fail(Error{}) : json::Document::parse(payload);
         const auto text = document ? document->root().string()
                                    : payload.substr(1, plain ? payload.size() - 2 : 0);

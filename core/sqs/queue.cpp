@@ -128,7 +128,7 @@ std::optional<std::string> queue_in_arn(std::string_view arn) {
 }
 
 bool is_queue_attribute(std::string_view name) {
-    return find_attribute(name) != nullptr || std::ranges::count(kOtherAttributes, name) > 0;
+    return find_attribute(name) != nullptr || std::ranges::contains(kOtherAttributes, name);
 }
 
 StringMap encryption_requests(const StringMap& attributes) {

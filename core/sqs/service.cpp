@@ -35,8 +35,7 @@ bool is_sqs(const http::Request& request) {
         return false;
     }
     if (request.path == "/") { // a plain GET is for the console
-        return post || request.query.starts_with("Action=") ||
-               request.query.find("&Action=") != std::string::npos;
+        return post || request.query.starts_with("Action=") || request.query.contains("&Action=");
     }
     return is_queue_path(request.path) ||
            (post && !request.path.starts_with("/api/") && speaks_json(request));

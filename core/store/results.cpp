@@ -1,5 +1,7 @@
 #include "store/results.hpp"
 
+#include "base/text/formatted.hpp"
+
 #include <algorithm>
 #include <bit>
 #include <limits>
@@ -58,15 +60,15 @@ bool ColumnType::accepts(std::uint32_t type) const {
 
 Result<void> check_columns(const Rows& rows, std::span<const ColumnType> expected) {
     if (!expected.empty() && std::ssize(expected) != rows.columns()) {
-        return fail(Errc::internal, "the query returned " + std::to_string(rows.columns()) +
-                                        " columns instead of " + std::to_string(expected.size()));
+        return fail(Errc::internal, formatted("the query returned {} columns instead of {}",
+                                              rows.columns(), expected.size()));
     }
     for (int i = 0; i < std::ssize(expected); ++i) {
         const std::uint32_t type = rows.type(i);
         if (!expected[static_cast<std::size_t>(i)].accepts(type)) {
-            return fail(Errc::internal, "column " + std::to_string(i + 1) +
-                                            " of the query result has the unexpected type " +
-                                            std::to_string(type));
+            return fail(
+                Errc::internal,
+                formatted("column {} of the query result has the unexpected type {}", i + 1, type));
         }
     }
     return {};
@@ -75,7 +77,7 @@ Result<void> check_columns(const Rows& rows, std::span<const ColumnType> expecte
 Result<void> RowReader::status() const {
     if (null_column_ > 0) {
         return fail(Errc::internal,
-                    "column " + std::to_string(null_column_) + " of the query result is NULL");
+                    formatted("column {} of the query result is NULL", null_column_));
     }
     return {};
 }

@@ -2,6 +2,7 @@
 
 #include "app/embedded/data_directory.hpp"
 #include "app/embedded/postgres_log.hpp"
+#include "base/text/formatted.hpp"
 
 #include <pwd.h>
 #include <sys/stat.h>
@@ -48,8 +49,7 @@ Result<void> run_initdb(const std::string& bin, const std::string& directory,
     const std::string uid = std::to_string(account.uid);
     const std::string passwd = directory + ".passwd";
     if (anonymous) {
-        const auto entry =
-            "queen:x:" + uid + ":" + std::to_string(account.gid) + "::/:/bin/false\n";
+        const auto entry = formatted("queen:x:{}:{}::/:/bin/false\n", uid, account.gid);
         if (auto written = replace_file(passwd, entry, account); !written) {
             return written;
         }
@@ -62,7 +62,7 @@ Result<void> run_initdb(const std::string& bin, const std::string& directory,
         return finished.transform([](const auto&) {});
     }
     std::string reason = reason_of(*finished);
-    if (anonymous && finished->output.find("libnss_wrapper.so") != std::string::npos) {
+    if (anonymous && finished->output.contains("libnss_wrapper.so")) {
         reason += "; install libnss-wrapper, or add user " + uid + " to /etc/passwd";
     }
     return fail(Errc::unavailable, reason);
@@ -78,8 +78,8 @@ Result<bool> include_broker_settings(const std::string& cluster, const Account& 
         line = line.substr(0, line.find('#'));
         line.erase(0, line.find_first_not_of(" \t"));
         if (line.starts_with("include")) {
-            has_ours = has_ours || line.find("'queen.conf'") != std::string::npos;
-            has_local = has_local || line.find("'local.conf'") != std::string::npos;
+            has_ours = has_ours || line.contains("'queen.conf'");
+            has_local = has_local || line.contains("'local.conf'");
         }
     }
     if (!file.eof()) {

@@ -1,5 +1,6 @@
 #include "app/embedded/data_directory.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 #include <fcntl.h>
@@ -56,7 +57,7 @@ Result<void> make_directories(const fs::path& path, const Account& account) {
 }
 
 bool is_zombie(pid_t pid) {
-    const std::string text = slurp("/proc/" + std::to_string(pid) + "/stat");
+    const std::string text = slurp(formatted("/proc/{}/stat", pid));
     const std::size_t close = text.rfind(')'); // the name before it may hold anything
     return close != std::string::npos && close + 2 < text.size() && text[close + 2] == 'Z';
 }
@@ -209,9 +210,8 @@ std::optional<PostmasterFile> read_postmaster_file(const std::string& cluster) {
 /// The command line tells a postmaster even where another user's /proc/N/cwd is closed to us:
 /// the server's children rewrite theirs, it keeps the one we gave it.
 bool is_postmaster_of(pid_t pid, const std::string& cluster) {
-    const std::string line = slurp("/proc/" + std::to_string(pid) + "/cmdline");
-    return line.find("/postgres") != std::string::npos &&
-           line.find(std::string("-D") + '\0' + cluster + '\0') != std::string::npos;
+    const std::string line = slurp(formatted("/proc/{}/cmdline", pid));
+    return line.contains("/postgres") && line.contains(std::string("-D") + '\0' + cluster + '\0');
 }
 
 Liveness cluster_liveness(const std::string& cluster, pid_t postmaster, const Account& account) {

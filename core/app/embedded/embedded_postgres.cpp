@@ -6,6 +6,7 @@
 #include "app/embedded/socket_folder.hpp"
 #include "app/embedded/volume.hpp"
 #include "base/resource_limits.hpp"
+#include "base/text/formatted.hpp"
 
 #include <Poco/Logger.h>
 #include <fcntl.h>
@@ -156,13 +157,13 @@ Result<void> EmbeddedPostgres::make_cluster() {
     if (auto removed = remove_leftovers(); !removed) {
         return removed;
     }
-    const std::string fresh = data_ + "/postgres.init-" + std::to_string(getpid());
+    const std::string fresh = formatted("{}/postgres.init-{}", data_, getpid());
     if (mkdir(fresh.c_str(), 0700) != 0 ||
         (account_.change && chown(fresh.c_str(), account_.uid, account_.gid) != 0)) {
         return fail(system_error("cannot create", fresh, errno));
     }
-    logger().information("creating a PostgreSQL " + std::to_string(server_.major) + " cluster in " +
-                         cluster_);
+    logger().information(
+        formatted("creating a PostgreSQL {} cluster in {}", server_.major, cluster_));
     std::string reason;
     if (const auto made = run_initdb(server_.bin, fresh, account_, options_.durable); !made) {
         reason = made.error().message;
@@ -275,8 +276,8 @@ Result<bool> EmbeddedPostgres::adopt(pid_t pid, SteadyTime deadline) {
         const bool silent =
             now >= silent_until && PQping(conninfo("postgres").c_str()) == PQPING_NO_RESPONSE;
         if (silent || now >= deadline) {
-            logger().warning("PostgreSQL process " + std::to_string(pid) +
-                             " is not responding; restarting it");
+            logger().warning(
+                formatted("PostgreSQL process {} is not responding; restarting it", pid));
             if (auto ended = end(*process, Shutdown::fast); !ended) {
                 return fail(ended.error());
             }
@@ -316,11 +317,11 @@ Result<void> EmbeddedPostgres::await_predecessor(SteadyTime deadline) {
             break;
         }
         if (clock_.now() >= deadline) {
-            return fail(Errc::unavailable, "data directory " + data_ + ": PostgreSQL process " +
-                                               std::to_string(file->pid) +
-                                               " from an earlier run still exists; stop it or, if "
-                                               "that id now belongs to another program, remove " +
-                                               cluster_ + "/postmaster.pid");
+            return fail(Errc::unavailable,
+                        formatted("data directory {}: PostgreSQL process {} from an earlier run "
+                                  "still exists; stop it or, if that id now belongs to another "
+                                  "program, remove {}/postmaster.pid",
+                                  data_, file->pid, cluster_));
         }
         if (pause(kPoll)) {
             return fail(Errc::shutting_down, "the broker is shutting down");
@@ -383,8 +384,8 @@ Result<bool> EmbeddedPostgres::launch_once(SteadyTime deadline) {
     }
     while (!process->wait(kPoll)) {
         if (answers()) {
-            logger().information("PostgreSQL " + std::to_string(server_.major) +
-                                 " runs as process " + std::to_string(*pid));
+            logger().information(
+                formatted("PostgreSQL {} runs as process {}", server_.major, *pid));
             set_running(std::move(*process));
             return true;
         }
@@ -396,13 +397,13 @@ Result<bool> EmbeddedPostgres::launch_once(SteadyTime deadline) {
             }
             return stopping
                        ? fail(Errc::shutting_down, "the broker is shutting down")
-                       : fail(start_failure("it did not accept connections within " +
-                                            std::to_string(options_.start_time.count()) + " s"));
+                       : fail(start_failure(formatted("it did not accept connections within {} s",
+                                                      options_.start_time.count())));
         }
     }
     std::string reason = log_.reason(log_from);
-    if (reason.find("\"postmaster.pid\" already exists") != std::string::npos ||
-        reason.find("pre-existing shared memory block") != std::string::npos) {
+    if (reason.contains("\"postmaster.pid\" already exists") ||
+        reason.contains("pre-existing shared memory block")) {
         return pause(kPoll) ? fail(Errc::shutting_down, "the broker is shutting down")
                             : Result<bool>(false);
     }
@@ -414,7 +415,7 @@ Result<bool> EmbeddedPostgres::launch_once(SteadyTime deadline) {
 }
 
 Error EmbeddedPostgres::start_failure(std::string reason) const {
-    if (reason.find("No space left on device") == std::string::npos && out_of_space(data_)) {
+    if (!reason.contains("No space left on device") && out_of_space(data_)) {
         reason = "No space left on device (" + reason + ")";
     }
     return {Errc::unavailable,
@@ -438,15 +439,15 @@ Result<void> EmbeddedPostgres::end(Process& process, Shutdown mode) {
         if (process.wait(kFastTime)) {
             return {};
         }
-        logger().warning("PostgreSQL process " + std::to_string(process.pid()) +
-                         " did not complete a fast shutdown; requesting an immediate shutdown");
+        logger().warning(formatted("PostgreSQL process {} did not complete a fast shutdown; "
+                                   "requesting an immediate shutdown",
+                                   process.pid()));
     }
     process.signal(mode == Shutdown::kill ? SIGKILL : SIGQUIT);
     if (process.wait(kImmediateTime)) {
         return {};
     }
-    return fail(Errc::timeout,
-                "PostgreSQL process " + std::to_string(process.pid()) + " did not stop");
+    return fail(Errc::timeout, formatted("PostgreSQL process {} did not stop", process.pid()));
 }
 
 Result<void> EmbeddedPostgres::end_current(Shutdown mode) {
@@ -526,8 +527,8 @@ void EmbeddedPostgres::revive() {
         const std::lock_guard lock(mutex_);
         process_->wait(0ms);
         const auto status = process_->status();
-        why = "PostgreSQL process " + std::to_string(process_->pid()) + " exited unexpectedly" +
-              (status ? " with " + describe_status(*status) : "");
+        why = formatted("PostgreSQL process {} exited unexpectedly{}", process_->pid(),
+                        status ? " with " + describe_status(*status) : "");
     }
     logger().error(why + "; starting it again");
     set_away(std::move(why));

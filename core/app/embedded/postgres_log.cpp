@@ -30,7 +30,7 @@ std::string telling_line(const std::string& text) {
     std::string line;
     std::string found;
     std::string logged;
-    while (std::getline(lines, line) && found.find("No space left") == std::string::npos) {
+    while (std::getline(lines, line) && !found.contains("No space left")) {
         if (const auto said = after(line, "LOG:  "); !said.empty()) {
             logged = said;
         }

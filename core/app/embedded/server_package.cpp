@@ -1,5 +1,6 @@
 #include "app/embedded/server_package.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 #include <unistd.h>
@@ -26,7 +27,7 @@ std::vector<int> installed(const std::string& root) {
             majors.push_back(static_cast<int>(*number));
         }
     }
-    std::sort(majors.begin(), majors.end());
+    std::ranges::sort(majors);
     return majors;
 }
 
@@ -47,24 +48,24 @@ Result<ServerPackage> find_server(const std::string& root, std::optional<int> ma
     const int newest = majors.back();
     if (newest < kOldestPostgres) {
         return fail(Errc::unavailable,
-                    "PostgreSQL " + std::to_string(newest) + " in " + root +
-                        " is too old: version " + std::to_string(kOldestPostgres) +
-                        " or newer is needed, install the package " + package(kOldestPostgres));
+                    formatted("PostgreSQL {} in {} is too old: version {} or newer is needed, "
+                              "install the package {}",
+                              newest, root, kOldestPostgres, package(kOldestPostgres)));
     }
     const int wanted = major_of_data.value_or(newest);
-    if (std::find(majors.begin(), majors.end(), wanted) == majors.end()) {
+    if (!std::ranges::contains(majors, wanted)) {
         return fail(Errc::unavailable,
-                    "the data was written by PostgreSQL " + std::to_string(wanted) + ", and " +
-                        root + " has " + std::to_string(newest) + ": install the package " +
-                        package(wanted) + ", or move the data over with pg_upgrade");
+                    formatted("the data was written by PostgreSQL {}, and {} has {}: install the "
+                              "package {}, or move the data over with pg_upgrade",
+                              wanted, root, newest, package(wanted)));
     }
     if (wanted < kOldestPostgres) {
-        return fail(Errc::unavailable, "the data was written by PostgreSQL " +
-                                           std::to_string(wanted) + ", which is too old: move it " +
-                                           "to version " + std::to_string(kOldestPostgres) +
-                                           " or newer with pg_upgrade");
+        return fail(Errc::unavailable,
+                    formatted("the data was written by PostgreSQL {}, which is too old: move it to "
+                              "version {} or newer with pg_upgrade",
+                              wanted, kOldestPostgres));
     }
-    return ServerPackage{wanted, root + "/" + std::to_string(wanted) + "/bin"};
+    return ServerPackage{wanted, formatted("{}/{}/bin", root, wanted)};
 }
 
 } // namespace queen::app

@@ -21,8 +21,7 @@ constexpr std::size_t kPathLimit = 107; // sockaddr_un holds 108 with the NUL
 constexpr std::string_view kSocketName = "/.s.PGSQL.5432";
 
 bool fits(const std::string& folder) {
-    return folder.size() + kSocketName.size() <= kPathLimit &&
-           folder.find(',') == std::string::npos;
+    return folder.size() + kSocketName.size() <= kPathLimit && !folder.contains(',');
 }
 
 } // namespace

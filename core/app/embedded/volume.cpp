@@ -1,6 +1,7 @@
 #include "app/embedded/volume.hpp"
 
 #include "app/embedded/data_directory.hpp"
+#include "base/text/formatted.hpp"
 #include "settings/units.hpp"
 
 #include <fcntl.h>
@@ -54,9 +55,7 @@ std::int64_t size_of_files(const fs::path& directory) {
 }
 
 std::string wal_settings(std::int64_t limit) {
-    const auto megabytes = [](std::int64_t bytes) {
-        return "'" + std::to_string(bytes / kMiB) + "MB'\n";
-    };
+    const auto megabytes = [](std::int64_t bytes) { return formatted("'{}MB'\n", bytes / kMiB); };
     std::string text = "# The broker rewrites this file as the disk fills.\n";
     text += "max_wal_size = " + megabytes(limit);
     text += "min_wal_size = " + megabytes(std::min(limit, 80 * kMiB));

@@ -6,6 +6,7 @@
 #include "base/json/json.hpp"
 
 #include "base/json/json_plain.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 #include <rapidjson/encodings.h>
@@ -267,7 +268,7 @@ private:
         return reject(rapidjson::GetParseError_En(code), at);
     }
     [[gnu::cold]] bool reject(const char* problem, std::size_t at) {
-        error_ = std::string(problem) + " (at byte " + std::to_string(at) + ")";
+        error_ = formatted("{} (at byte {})", problem, at);
         return false;
     }
 

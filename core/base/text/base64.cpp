@@ -66,7 +66,7 @@ std::string to_base64url(std::string_view bytes) {
 
 std::optional<std::string> from_base64url(std::string_view text) {
     for (const char foreign : {'+', '/', '='}) {
-        if (text.find(foreign) != std::string_view::npos) {
+        if (text.contains(foreign)) {
             return std::nullopt;
         }
     }

@@ -51,7 +51,7 @@ std::string_view marked_encoding(std::string_view start) noexcept {
 }
 
 Result<void> check_utf8(std::string_view text) {
-    if (text.find('\0') != std::string_view::npos) {
+    if (text.contains('\0')) {
         return fail(Errc::invalid_argument,
                     "has a zero byte, as UTF-16 without a byte order mark does");
     }

@@ -113,8 +113,8 @@ void AckRegistry::remember(const Key& key, std::string_view worker, std::vector<
     }
     std::vector<std::uint32_t> by_hash(hashes.size());
     std::iota(by_hash.begin(), by_hash.end(), 0U);
-    std::sort(by_hash.begin(), by_hash.end(),
-              [&](std::uint32_t a, std::uint32_t b) { return hashes[a] < hashes[b]; });
+    std::ranges::sort(by_hash,
+                      [&](std::uint32_t a, std::uint32_t b) { return hashes[a] < hashes[b]; });
     const auto equal = [&](std::uint32_t a, std::uint32_t b) { return hashes[a] == hashes[b]; };
     if (std::adjacent_find(by_hash.begin(), by_hash.end(), equal) != by_hash.end()) {
         return;

@@ -1,5 +1,6 @@
 #include "broker/dead_letters/exhausted.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
 #include "broker/queues/redrive_origin.hpp"
@@ -57,9 +58,9 @@ std::vector<AckItem> acks_of(const Exhausted& messages, AckStatus status,
                 item.task = task_of(*frame, cipher);
             }
             if (status == AckStatus::dlq) {
-                item.error = "maxDeliveries reached after " + std::to_string(segment.attempt) +
-                             (segment.attempt == 1 ? " delivery" : " deliveries") +
-                             (last_error.empty() ? "" : "; last error: " + last_error);
+                item.error = formatted("maxDeliveries reached after {}{}{}", segment.attempt,
+                                       segment.attempt == 1 ? " delivery" : " deliveries",
+                                       last_error.empty() ? "" : "; last error: " + last_error);
                 item.delay = kDrainRetryPause;
             }
         }
@@ -103,19 +104,18 @@ std::optional<TransactionRequest> redrive_of(const Exhausted& messages, const st
                 with_origin(content.headers, {batch.queue, earlier + segment.attempt,
                                               errors[request.pushes.size()]});
             // The ack makes the move happen once, so the id only has to be new.
-            request.pushes.push_back(
-                {.queue = target,
-                 .partition = batch.partition,
-                 .transaction_id = "redrive:" + std::string(messages.lease_id) + ":" +
-                                   to_string(batch.partition_id) + ":" +
-                                   std::to_string(segment.base.value() + i),
-                 .payload = storage.strings.emplace_back(
-                     attach_headers(content.payload, headers, content.options)),
-                 .trace_id = frame.trace_id,
-                 .producer_sub = frame.producer_sub,
-                 .message_id = frame.message_id,
-                 .always_encrypt = frame.encrypted,
-                 .job = {.priority = segment.priority}});
+            request.pushes.push_back({.queue = target,
+                                      .partition = batch.partition,
+                                      .transaction_id = formatted(
+                                          "redrive:{}:{}:{}", messages.lease_id,
+                                          to_string(batch.partition_id), segment.base.value() + i),
+                                      .payload = storage.strings.emplace_back(attach_headers(
+                                          content.payload, headers, content.options)),
+                                      .trace_id = frame.trace_id,
+                                      .producer_sub = frame.producer_sub,
+                                      .message_id = frame.message_id,
+                                      .always_encrypt = frame.encrypted,
+                                      .job = {.priority = segment.priority}});
         }
     }
     for (AckItem& item : acks_of(messages, AckStatus::completed, errors, cipher)) {

@@ -1,8 +1,9 @@
 #include "broker/experiments/verdict.hpp"
 
+#include "base/text/formatted.hpp"
+
 #include <algorithm>
 #include <cmath>
-#include <format>
 #include <set>
 
 namespace queen::broker {
@@ -41,9 +42,8 @@ std::optional<ExperimentVerdict> weigh_throughput(std::span<const Difference> di
 ExperimentVerdict verdict_of(std::span<const Difference> differences, std::size_t pairs,
                              const Labels& labels, const Deciding& deciding) {
     if (pairs < kMinExperimentPairs) {
-        return {Outcome::not_enough_data, "not enough data: " + std::to_string(pairs) +
-                                              " of at least " +
-                                              std::to_string(kMinExperimentPairs) + " pairs"};
+        return {Outcome::not_enough_data,
+                formatted("not enough data: {} of at least {} pairs", pairs, kMinExperimentPairs)};
     }
     if (const auto verdict = weigh_throughput(differences, labels, deciding)) {
         return *verdict;
@@ -99,7 +99,7 @@ std::string describe_misses(std::span<const MissedTarget> worse, std::size_t arm
            late(arm) + " of its jobs are late, against " + late(1 - arm) + ")" +
            (others == 0   ? ""
             : others == 1 ? ", and is worse for 1 more customer"
-                          : ", and is worse for " + std::to_string(others) + " more customers");
+                          : formatted(", and is worse for {} more customers", others));
 }
 
 /// @return nothing if neither arm is clearly worse for a customer
@@ -131,20 +131,20 @@ std::string describe_undecided(std::span<const MissedTarget> undecided, const La
                format_number(static_cast<double>(jobs));
     };
     const std::size_t others = undecided.size() - 1;
-    return std::format("{} {} for {} ({} jobs are late with {}, and {} with {}){}, but the "
-                       "evidence is not yet enough to call an arm worse",
-                       worst.by_both ? "both arms miss" : labels.at(worst.arm) + " misses",
-                       worst.target, worst.customer, late(worst.arm), labels.at(worst.arm),
-                       late(1 - worst.arm), labels.at(1 - worst.arm),
-                       others == 0   ? ""
-                       : others == 1 ? ", and 1 more target is missed"
-                                     : std::format(", and {} more targets are missed", others));
+    return formatted("{} {} for {} ({} jobs are late with {}, and {} with {}){}, but the "
+                     "evidence is not yet enough to call an arm worse",
+                     worst.by_both ? "both arms miss" : labels.at(worst.arm) + " misses",
+                     worst.target, worst.customer, late(worst.arm), labels.at(worst.arm),
+                     late(1 - worst.arm), labels.at(1 - worst.arm),
+                     others == 0   ? ""
+                     : others == 1 ? ", and 1 more target is missed"
+                                   : formatted(", and {} more targets are missed", others));
 }
 
 std::string describe_overdue(const OverdueJobs& overdue) {
-    return std::format("; jobs that missed their target by so long that they count for neither "
-                       "arm: {}, such as those of {}",
-                       format_number(static_cast<double>(overdue.jobs)), overdue.customer);
+    return formatted("; jobs that missed their target by so long that they count for neither "
+                     "arm: {}, such as those of {}",
+                     format_number(static_cast<double>(overdue.jobs)), overdue.customer);
 }
 
 /// The verdict of the metrics, with what is known of the targets so far.
@@ -284,9 +284,8 @@ ExperimentVerdict overall_verdict(const std::vector<GroupAnalysis>& groups, cons
         const auto count = std::ranges::count_if(
             groups, [&](const GroupAnalysis& group) { return group.verdict.outcome == outcome; });
         if (count > 0) {
-            const std::string part = finding + " for " + std::to_string(count);
-            text += text.empty() ? part + " of " + std::to_string(groups.size()) + " groups"
-                                 : "; " + part;
+            const std::string part = formatted("{} for {}", finding, count);
+            text += text.empty() ? formatted("{} of {} groups", part, groups.size()) : "; " + part;
         }
         return count > 0;
     };

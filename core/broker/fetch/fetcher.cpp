@@ -101,10 +101,9 @@ void report_unreadable(metrics::QueueEvents& events, const std::string& tenant,
 /// its own wake-up and therefore its own group. The tab keeps that name apart from real groups.
 WaitScope scope_of(const FetchRequest& request, std::uint64_t number) {
     const auto& entries = request.entries;
-    const bool one_queue =
-        !entries.empty() && std::all_of(entries.begin(), entries.end(), [&](const auto& entry) {
-            return entry.name.queue == entries.front().name.queue;
-        });
+    const bool one_queue = !entries.empty() && std::ranges::all_of(entries, [&](const auto& entry) {
+        return entry.name.queue == entries.front().name.queue;
+    });
     WaitScope scope;
     scope.gate = one_queue ? queue_key(request.tenant, entries.front().name.queue)
                            : discovery_gate(request.tenant);

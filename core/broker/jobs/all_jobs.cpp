@@ -72,7 +72,7 @@ std::string write_listed_jobs(const std::vector<ListedJobRow>& rows, const JobPa
 std::string with_message(std::string job, const ListedMessage& message) {
     job.back() = ',';
     // Inside a string, these quotes would be escaped.
-    if (!message.transaction_id.empty() && job.find(R"("transactionId":)") == std::string::npos) {
+    if (!message.transaction_id.empty() && !job.contains(R"("transactionId":)")) {
         job.append(R"("transactionId":)").append(json::quoted(message.transaction_id)).append(",");
     }
     job.append(R"("taskName":)").append(message.task.empty() ? "null" : json::quoted(message.task));

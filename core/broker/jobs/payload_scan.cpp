@@ -1,5 +1,6 @@
 #include "broker/jobs/payload_scan.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "broker/push/encryption.hpp"
 #include "model/encryption.hpp"
@@ -134,7 +135,7 @@ std::optional<std::string> ScanPlace::cursor() const {
     if (!key) {
         return std::nullopt;
     }
-    return std::to_string(source) + std::to_string(position) + ":" + *key;
+    return formatted("{}{}:{}", source, position, *key);
 }
 
 Task<Result<ScannedPart>> scan_payloads(Engine& engine, std::string_view tenant, Uuid queue,

@@ -62,7 +62,7 @@ std::string_view name_of(MessageStatus status) noexcept {
 }
 
 std::optional<MessageStatus> parse_message_status(std::string_view name) noexcept {
-    const auto* found = std::find(kStatusNames.begin(), kStatusNames.end(), name);
+    const auto* found = std::ranges::find(kStatusNames, name);
     if (found == kStatusNames.end()) {
         return std::nullopt;
     }

@@ -1,5 +1,6 @@
 #include "broker/messages/message_browser.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "broker/messages/message_queries.hpp"
 #include "broker/messages/message_view.hpp"
@@ -127,9 +128,9 @@ Task<Report> MessageBrowser::list(std::string_view tenant, const MessageFilter& 
         request);
     if (page.skip > kMaxSkipped) {
         co_return fail(Errc::invalid_argument,
-                       "offset must be a whole number from 0 to " + std::to_string(kMaxSkipped) +
-                           ", or the end of the previous page (use after for deeper pages), got " +
-                           std::to_string(page.skip));
+                       formatted("offset must be a whole number from 0 to {}, or the end of the "
+                                 "previous page (use after for deeper pages), got {}",
+                                 kMaxSkipped, page.skip));
     }
     co_return co_await reads_.share(page.key(), read_page(tenant, filter, page));
 }

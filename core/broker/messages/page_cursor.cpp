@@ -1,5 +1,6 @@
 #include "broker/messages/page_cursor.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 namespace queen::broker {
@@ -30,8 +31,8 @@ std::string micros(WallTime at) {
 } // namespace
 
 std::string write_cursor(const MessageKey& key) {
-    return micros(key.created_at) + "." + to_string(key.partition_id) + "." +
-           std::to_string(key.offset.value());
+    return formatted("{}.{}.{}", micros(key.created_at), to_string(key.partition_id),
+                     key.offset.value());
 }
 
 std::string write_cursor(const DeadLetterKey& key) {
@@ -39,8 +40,8 @@ std::string write_cursor(const DeadLetterKey& key) {
 }
 
 std::string write_cursor(const ReplayKey& key) {
-    return micros(key.until) + "." + std::to_string(key.offset.value()) + "." +
-           write_cursor(DeadLetterKey{key.failed_at, key.id});
+    return formatted("{}.{}.{}", micros(key.until), key.offset.value(),
+                     write_cursor(DeadLetterKey{key.failed_at, key.id}));
 }
 
 std::optional<MessageKey> read_message_cursor(std::string_view text) {

@@ -1,6 +1,7 @@
 // Paging through a list that grows at its front.
 #pragma once
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "broker/messages/page_cursor.hpp"
 #include "broker/shared_reads.hpp"
 
@@ -108,7 +109,7 @@ private:
     };
 
     static std::string name_of(const std::string& list, std::int64_t offset) {
-        return std::to_string(offset) + " " + list;
+        return formatted("{} {}", offset, list);
     }
 
     const Clock& clock_;

@@ -48,8 +48,7 @@ std::string tenant_of(const Hint& hint) {
 }
 
 bool any_of_kind(std::span<const Hint> hints, HintKind kind) {
-    return std::any_of(hints.begin(), hints.end(),
-                       [kind](const Hint& hint) { return hint.kind == kind; });
+    return std::ranges::any_of(hints, [kind](const Hint& hint) { return hint.kind == kind; });
 }
 
 Task<> call(std::function<void()> function) {

@@ -1,6 +1,7 @@
 #include "broker/pop/decryption.hpp"
 
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
 #include "model/encryption.hpp"
@@ -132,12 +133,13 @@ Task<Result<void>> settle_batch(const PopState& pop, ClaimedPartition& batch) {
         if (!batch.lease_left) { // the queue's row does not show that it has been encrypted
             co_return fail(
                 Errc::undecryptable,
-                "autoAck has passed messages that no key decrypts, in queue " +
-                    json::quoted(batch.queue) + ", partition " + json::quoted(batch.partition) +
-                    "; add their key to encryption.decryption_keys, and seek the group to offset " +
-                    std::to_string((batch.segments.empty() ? offsets.front()
-                                                           : offset_in(batch.segments.front(), 0))
-                                       .value()));
+                formatted(
+                    "autoAck has passed messages that no key decrypts, in queue {}, partition {}; "
+                    "add their key to encryption.decryption_keys, and seek the group to offset {}",
+                    json::quoted(batch.queue), json::quoted(batch.partition),
+                    (batch.segments.empty() ? offsets.front()
+                                            : offset_in(batch.segments.front(), 0))
+                        .value()));
         }
         QUEEN_CHECK(hold_back(pop, batch, offsets));
     }

@@ -1,6 +1,7 @@
 #include "broker/pop/delivery.hpp"
 
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "broker/ack/ack_registry.hpp"
 #include "broker/claims/consumer_batches.hpp"
@@ -77,9 +78,9 @@ Result<void> read_frames(const ClaimedSegment& segment, Visit visit) {
     const std::vector<Frame>& frames = (*decoded)->frames;
     const std::size_t end = std::size_t{segment.start} + segment.take;
     if (end > frames.size()) {
-        return fail(Errc::corrupt, "the segment at offset " + std::to_string(segment.base.value()) +
-                                       " has " + std::to_string(frames.size()) +
-                                       " frames, the claim covers " + std::to_string(end));
+        return fail(Errc::corrupt,
+                    formatted("the segment at offset {} has {} frames, the claim covers {}",
+                              segment.base.value(), frames.size(), end));
     }
     for (std::size_t i = segment.start; i < end; ++i) {
         visit(frames[i], payload_of(segment, frames[i], i - segment.start),
@@ -91,17 +92,15 @@ Result<void> read_frames(const ClaimedSegment& segment, Visit visit) {
 std::string describe_damage(const ClaimedPartition& batch, const ClaimedSegment& segment,
                             const Error& error, bool auto_ack) {
     const auto first = segment.base.value() + segment.start;
-    const auto problem = "cannot read offsets " + std::to_string(first) + " to " +
-                         std::to_string(first + segment.take - 1) + " of queue " +
-                         json::quoted(batch.queue) + ", partition " +
-                         json::quoted(batch.partition) + ": " + error.message;
+    const auto problem = formatted("cannot read offsets {} to {} of queue {}, partition {}: {}",
+                                   first, first + segment.take - 1, json::quoted(batch.queue),
+                                   json::quoted(batch.partition), error.message);
     if (auto_ack) {
         return problem + ". autoAck has skipped these offsets; pop again to continue.";
     }
-    return problem +
-           ". To skip the segment, acknowledge the messages before it and run this in PostgreSQL: "
-           "SELECT queen.skip_segment_v1('" +
-           to_string(batch.partition_id) + "', " + std::to_string(segment.base.value()) + ");";
+    return formatted("{}. To skip the segment, acknowledge the messages before it and run this in "
+                     "PostgreSQL: SELECT queen.skip_segment_v1('{}', {});",
+                     problem, to_string(batch.partition_id), segment.base.value());
 }
 
 /// Reads the options of a partition's messages. Neighbours mostly have the same ones.

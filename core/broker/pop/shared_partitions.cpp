@@ -29,7 +29,7 @@ std::string key_of(const plugin::Scope& scope) {
 }
 
 void add_open(std::vector<std::string>& open, const std::string& partition) {
-    if (std::ranges::find(open, partition) == open.end()) {
+    if (!std::ranges::contains(open, partition)) {
         if (open.size() == kMaxOpen) {
             open.erase(open.begin());
         }

@@ -1,5 +1,6 @@
 #include "broker/produce/push.hpp"
 
+#include "base/text/formatted.hpp"
 #include "broker/peers/switches.hpp"
 #include "broker/produce/delayed_push.hpp"
 #include "broker/push/pending_limits.hpp"
@@ -12,7 +13,7 @@ namespace queen::broker {
 Task<Result<PushResults>> push(Engine& engine, PushRequest& request) {
     if (request.items.size() > kMaxPushItems) {
         co_return fail(Errc::too_large,
-                       "more than " + std::to_string(kMaxPushItems) + " items in one request");
+                       formatted("more than {} items in one request", kMaxPushItems));
     }
     if (request.items.empty()) {
         co_return PushResults();

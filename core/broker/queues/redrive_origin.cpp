@@ -32,8 +32,7 @@ std::optional<RedriveOrigin> origin_in(std::string_view headers) {
 
 std::string with_origin(std::string_view headers, const RedriveOrigin& origin) {
     std::string result = without_origin(headers);
-    result =
-        result.find('"') == std::string::npos ? "{" : result.substr(0, result.rfind('}')) + ",";
+    result = !result.contains('"') ? "{" : result.substr(0, result.rfind('}')) + ",";
     return result.append(kMember) + R"({"queue":)" + json::quoted(origin.queue) +
            R"(,"deliveries":)" + std::to_string(origin.deliveries) +
            (origin.last_error.empty() ? "" : R"(,"lastError":)" + json::quoted(origin.last_error)) +

@@ -35,7 +35,7 @@ struct Retention::Progress {
     static Progress of_shared(std::vector<Due> partitions, bool deleted,
                               const std::vector<Uuid>& finished) {
         std::erase_if(partitions, [&finished](const Due& due) {
-            return std::ranges::find(finished, due.partition) != finished.end();
+            return std::ranges::contains(finished, due.partition);
         });
         return {deleted, std::move(partitions)};
     }

@@ -1,6 +1,7 @@
 #include "broker/spool/spool.hpp"
 
 #include "base/await.hpp"
+#include "base/text/formatted.hpp"
 
 #include <algorithm>
 #include <deque>
@@ -390,9 +391,8 @@ Result<void> Spool::remove_file() {
         return removed;
     }
     if (const auto rejected = replay_->rejected().partitions.size(); rejected > 0) {
-        with_.warn("spool: could not store " + std::to_string(rejected) +
-                   " messages, which are kept in failed/" + name + ": " +
-                   replay_->rejection_reason());
+        with_.warn(formatted("spool: could not store {} messages, which are kept in failed/{}: {}",
+                             rejected, name, replay_->rejection_reason()));
     }
     replay_.reset();
     record_replay(std::nullopt);

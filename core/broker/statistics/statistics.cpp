@@ -1,6 +1,7 @@
 #include "broker/statistics/statistics.hpp"
 
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "store/database.hpp"
 
 namespace queen::broker {
@@ -95,9 +96,10 @@ Task<Result<Refreshed>> Statistics::recount(const Run& run) {
     QUEEN_CHECK(database_.run(kFinish(total.took)));
     QUEEN_TRY(const auto losses, database_.run(kCheckProgress()));
     for (const GroupLoss& loss : losses) {
-        warn_("retention removed messages that a group had not finished queue=" +
-              json::quoted(loss.queue) + " group=" + json::quoted(loss.group) +
-              " messages=" + std::to_string(loss.messages) + " tenant=" + loss.tenant);
+        warn_(formatted("retention removed messages that a group had not finished queue={} "
+                        "group={} messages={} tenant={}",
+                        json::quoted(loss.queue), json::quoted(loss.group), loss.messages,
+                        loss.tenant));
     }
     // This reads every timer. It comes last, so that its cost cannot delay the queue statistics.
     QUEEN_CHECK(database_.run(kCountTimers()));

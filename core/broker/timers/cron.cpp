@@ -1,5 +1,6 @@
 #include "broker/timers/cron.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 #include <Poco/RegularExpression.h>
@@ -89,7 +90,7 @@ bool matches_some_date(const Cron& cron) {
 Result<Cron> parse_cron(std::string_view expression) {
     if (expression.size() > kMaxExpressionBytes) {
         return fail(Errc::invalid_argument,
-                    "cron must not exceed " + std::to_string(kMaxExpressionBytes) + " bytes");
+                    formatted("cron must not exceed {} bytes", kMaxExpressionBytes));
     }
     Cron cron{std::string(expression)};
     std::string text = Poco::toLower(Poco::trim(cron.expression));
@@ -113,9 +114,9 @@ Result<Cron> parse_cron(std::string_view expression) {
             const std::uint64_t bits = parse_item(field, item);
             if (bits == 0) {
                 return fail(Errc::invalid_argument,
-                            "cron: '" + item + "' is not a valid " + std::string(field.label) +
-                                "; use *, values from " + std::to_string(field.min) + " to " +
-                                std::to_string(field.max) + ", ascending ranges and steps");
+                            formatted("cron: '{}' is not a valid {}; use *, values from {} to {}, "
+                                      "ascending ranges and steps",
+                                      item, field.label, field.min, field.max));
             }
             cron.*field.bits |= bits;
         }

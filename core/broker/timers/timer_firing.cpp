@@ -105,7 +105,7 @@ TimerOutcome timer_outcome(const Error& error) noexcept {
     constexpr Errc kTemporary[] = {Errc::unavailable, Errc::timeout, Errc::transient,
                                    Errc::overloaded, Errc::shutting_down};
     // 42883: a broker of another version has replaced the functions.
-    if (std::ranges::count(kTemporary, error.code) > 0 || error.sqlstate == "42883") {
+    if (std::ranges::contains(kTemporary, error.code) || error.sqlstate == "42883") {
         return TimerOutcome::transient;
     }
     if (error.sqlstate.starts_with("42")) {

@@ -1,5 +1,6 @@
 #include "broker/timers/timers.hpp"
 
+#include "base/text/formatted.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/push/lost_race.hpp"
 #include "broker/timers/timer_arguments.hpp"
@@ -148,8 +149,7 @@ Result<void> Timers::stage(TimerOp& op, std::size_t index, bool encrypts) {
         op.message_id = ids_.next();
     }
     if (const auto set = set_encryption_mode(op, encrypts, encryption_.cipher()); !set) {
-        return fail(set.error().code,
-                    "timer " + std::to_string(index) + ": " + set.error().message);
+        return fail(set.error().code, formatted("timer {}: {}", index, set.error().message));
     }
     return {};
 }

@@ -1,6 +1,7 @@
 #include "broker/transactions/rejections.hpp"
 
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "broker/kv/kv_arguments.hpp"
 #include "broker/transactions/transaction_statement.hpp"
@@ -39,7 +40,7 @@ TransactionResult rejected(Verdict verdict, std::string text,
         text += (i > 0 ? "; " : "") + reasons[i];
     }
     if (reasons.size() > kMaxListed) {
-        text += "; and " + std::to_string(reasons.size() - kMaxListed) + " more";
+        text += formatted("; and {} more", reasons.size() - kMaxListed);
     }
     return {.id = {}, .verdict = verdict, .error = {Errc::conflict, std::move(text), {}}};
 }

@@ -225,8 +225,8 @@ private:
             FinishedJobs finished;
             for (const auto i : acks.positions) {
                 tally.add(request_.acks.at(i).item.status, true);
-                const bool is_filed = std::ranges::count(acks.filed, i) > 0;
-                const bool is_dropped = std::ranges::count(acks.dropped, i) > 0;
+                const bool is_filed = std::ranges::contains(acks.filed, i);
+                const bool is_dropped = std::ranges::contains(acks.dropped, i);
                 tally.add_attempt(acks.group, request_.acks.at(i).item, is_filed, is_dropped);
                 finished.add(request_.acks.at(i).item);
                 logged.add(request_.acks.at(i).item, is_filed || is_dropped);

@@ -102,7 +102,7 @@ public:
 
     BatchOutcomes read(BatchRow& row, const SegmentWriter& writer) {
         const auto committed = [&](std::size_t member) {
-            return std::ranges::count(row.failed, unit_of(member)) == 0;
+            return !std::ranges::contains(row.failed, unit_of(member));
         };
         std::vector<AppendedPushes> appended(segments_.size()); // the next part of each
         for (std::size_t i = 0, next = 0; i < segments_.size(); ++i) {

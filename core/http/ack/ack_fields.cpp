@@ -1,5 +1,6 @@
 #include "http/ack/ack_fields.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "http/jobs/job_reader.hpp"
 
@@ -105,8 +106,7 @@ void read_ack_delay(BodyObject& ack, std::string_view name, std::chrono::millise
     if (delay && *delay >= 0 && *delay <= longest.count()) {
         item.delay.emplace(*delay);
     } else if (ack[name].given()) {
-        ack.reject(std::string(name) + " must be a whole number from 0 to " +
-                   std::to_string(longest.count()));
+        ack.reject(formatted("{} must be a whole number from 0 to {}", name, longest.count()));
     }
 }
 
@@ -114,7 +114,7 @@ void read_ack_result(BodyObject& ack, broker::AckItem& item) {
     constexpr std::size_t kMaxBytes = std::size_t{64} << 10;
     const BodyValue result = ack["result"];
     if (result.bytes().size() > kMaxBytes) {
-        ack.reject("result must not exceed " + std::to_string(kMaxBytes) + " bytes");
+        ack.reject(formatted("result must not exceed {} bytes", kMaxBytes));
     } else if (result.given() && item.status != AckStatus::postponed) {
         item.result = result.bytes();
     }

@@ -1,5 +1,6 @@
 #include "http/ack/ack_reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "http/ack/ack_fields.hpp"
 #include "http/parsing/request_names.hpp"
 
@@ -11,9 +12,8 @@ namespace {
 
 Result<BodyValue> parse_body(std::string_view body, RequestCheck* check) {
     if (body.size() > kMaxAckBodyBytes) {
-        return fail(Errc::too_large, "an acknowledgment body may have " +
-                                         std::to_string(kMaxAckBodyBytes) + " bytes, got " +
-                                         std::to_string(body.size()));
+        return fail(Errc::too_large, formatted("an acknowledgment body may have {} bytes, got {}",
+                                               kMaxAckBodyBytes, body.size()));
     }
     return BodyValue::parse_object(body, check);
 }
@@ -127,7 +127,7 @@ Result<broker::AckRequest> read_ack_batch(std::string_view tenant, std::string_v
                 std::min(items.bytes().size() / item.value.bytes().size(), kMaxReserved));
         }
         if (const auto added = add_item(item.value, request); !added) {
-            root.reject("item " + std::to_string(item.index) + ": " + added.error().message);
+            root.reject(formatted("item {}: {}", item.index, added.error().message));
         }
     }
     return root.finish(std::move(request));

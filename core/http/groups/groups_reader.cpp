@@ -1,5 +1,6 @@
 #include "http/groups/groups_reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/query.hpp"
@@ -22,9 +23,8 @@ Result<BodyValue> parse_group_body(std::string_view body) {
         return BodyValue::parse("{}");
     }
     if (body.size() > kMaxGroupBodyBytes) {
-        return fail(Errc::too_large, "the body must not exceed " +
-                                         std::to_string(kMaxGroupBodyBytes) + " bytes, got " +
-                                         std::to_string(body.size()));
+        return fail(Errc::too_large, formatted("the body must not exceed {} bytes, got {}",
+                                               kMaxGroupBodyBytes, body.size()));
     }
     return BodyValue::parse_object(body);
 }

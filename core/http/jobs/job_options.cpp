@@ -21,7 +21,7 @@ BodyValue option_value(std::string_view json) {
 
 /// Empty unless the value is a string.
 std::string option_text(std::string_view json) {
-    const bool plain = json.starts_with('"') && json.find('\\') == std::string_view::npos;
+    const bool plain = json.starts_with('"') && !json.contains('\\');
     return plain ? std::string(json.substr(1, json.size() - 2)) : option_value(json).text();
 }
 

@@ -1,5 +1,6 @@
 #include "http/jobs/job_reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "broker/jobs/queue_modes.hpp"
 #include "broker/jobs/staged_jobs.hpp"
@@ -56,19 +57,19 @@ Result<void> check_delays(std::span<const broker::PushItem> items,
         const auto horizon = std::chrono::floor<std::chrono::milliseconds>(limits.max_horizon);
         if (item.delay > horizon || item.debounce.max_wait > horizon) {
             return fail(Errc::invalid_argument,
-                        (item.delay > horizon ? "delayMs of item " : "maxWaitMs of item ") +
-                            std::to_string(i) + " must not exceed " +
-                            std::to_string(limits.max_horizon.count()));
+                        formatted("{} of item {} must not exceed {}",
+                                  item.delay > horizon ? "delayMs" : "maxWaitMs", i,
+                                  limits.max_horizon.count()));
         }
         if (item.at && *item.at - SystemClock::wall() > horizon) {
             return fail(Errc::invalid_argument,
-                        "deliverAt of item " + std::to_string(i) + " must not be more than " +
-                            std::to_string(horizon.count()) + " ms from now");
+                        formatted("deliverAt of item {} must not be more than {} ms from now", i,
+                                  horizon.count()));
         }
         if (broker::is_delayed(item) && std::ssize(item.payload) > limits.max_payload) {
-            return fail(Errc::too_large, "the payload of the delayed item " + std::to_string(i) +
-                                             " must not exceed " +
-                                             std::to_string(limits.max_payload) + " bytes");
+            return fail(Errc::too_large,
+                        formatted("the payload of the delayed item {} must not exceed {} bytes", i,
+                                  limits.max_payload));
         }
     }
     return {};

@@ -1,4 +1,5 @@
 // Single tracked jobs.
+#include "base/text/formatted.hpp"
 #include "broker/jobs/jobs.hpp"
 #include "broker/workflows/repair.hpp"
 #include "http/jobs/job_options.hpp"
@@ -39,7 +40,7 @@ Response delete_job(Call& call) {
 Result<broker::JobRepair> read_repair(std::string_view body) {
     constexpr std::size_t kMaxNames = 1'000;
     // A retry without these options may have any body.
-    BodyObject fields(BodyValue::parse(body.find('{') == std::string_view::npos ? "{}" : body),
+    BodyObject fields(BodyValue::parse(!body.contains('{') ? "{}" : body),
                       {"forget", "children", "restart", "force"});
     broker::JobRepair repair{{},
                              fields.boolean("children", false),
@@ -83,8 +84,7 @@ Result<broker::DueTime> read_due_time(std::string_view body, std::chrono::millis
     if (options["delayMs"].empty() && !item.at) {
         fields.reject("delayMs or deliverAt is required");
     } else if (item.at ? *item.at - SystemClock::wall() > horizon : item.delay > horizon) {
-        fields.reject("the time must not be more than " + std::to_string(horizon.count()) +
-                      " ms from now");
+        fields.reject(formatted("the time must not be more than {} ms from now", horizon.count()));
     }
     return fields.finish(broker::DueTime{item.delay, item.at});
 }

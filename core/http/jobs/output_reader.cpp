@@ -1,5 +1,6 @@
 #include "http/jobs/output_reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "http/ack/ack_fields.hpp"
 #include "http/jobs/job_reader.hpp"
@@ -26,8 +27,7 @@ std::int64_t read_whole(BodyObject& fields, std::string_view name, std::int64_t 
                         std::int64_t most) {
     const std::int64_t number = fields[name].given() ? fields[name].integer().value_or(-1) : 0;
     if (number < least || number > most) {
-        fields.reject(std::string(name) + " must be a whole number from " + std::to_string(least) +
-                      " to " + std::to_string(most));
+        fields.reject(formatted("{} must be a whole number from {} to {}", name, least, most));
     }
     return std::clamp(number, least, most);
 }

@@ -1,5 +1,7 @@
 #include "http/kv/fields.hpp"
 
+#include "base/text/formatted.hpp"
+
 #include <algorithm>
 
 namespace queen::http::kv {
@@ -12,7 +14,7 @@ constexpr std::size_t kMaxMembers = 256;
 BodyObject read_fields(const Result<BodyValue>& value, std::string_view reason) {
     const auto unreadable = !value ? ": " + value.error().message
                             : value->has_more_children_than(kMaxMembers)
-                                ? ": more than " + std::to_string(kMaxMembers) + " elements"
+                                ? formatted(": more than {} elements", kMaxMembers)
                                 : "";
     const bool readable = unreadable.empty() && value->is(json::Kind::object);
     BodyObject fields(readable ? value : BodyValue::parse("{}"),
@@ -46,8 +48,7 @@ std::int64_t read_integer(BodyObject& fields, std::string_view name, std::int64_
     if (const auto value = fields[name].integer(); value && *value >= min && *value <= max) {
         return *value;
     }
-    fields.reject_as(reason, std::string(name) + " must be an integer from " + std::to_string(min) +
-                                 " to " + std::to_string(max));
+    fields.reject_as(reason, formatted("{} must be an integer from {} to {}", name, min, max));
     return min;
 }
 
@@ -57,7 +58,7 @@ std::chrono::seconds read_ttl(BodyObject& fields) {
 }
 
 std::size_t read_op_name(BodyObject& fields, std::span<const std::string_view> names) {
-    const auto found = std::find(names.begin(), names.end(), fields["op"].text());
+    const auto found = std::ranges::find(names, fields["op"].text());
     if (found != names.end()) {
         return static_cast<std::size_t>(found - names.begin());
     }
@@ -76,8 +77,8 @@ Validated<BodyValue> find_operations(std::string_view body, std::size_t max) {
     }
     const BodyValue list = root->is(json::Kind::object) ? (*root)["operations"] : *root;
     if (root->has_more_children_than(max) || list.has_more_children_than(max)) {
-        return std::unexpected(Rejection{"too_many_ops", "operations has more than " +
-                                                             std::to_string(max) + " elements"});
+        return std::unexpected(
+            Rejection{"too_many_ops", formatted("operations has more than {} elements", max)});
     }
     if (!list.is(json::Kind::array)) {
         return std::unexpected(

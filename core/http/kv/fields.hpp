@@ -1,5 +1,6 @@
 // The parts of validation that key-value and lock requests share.
 #pragma once
+#include "base/text/formatted.hpp"
 #include "http/parsing/body_object.hpp"
 
 #include <chrono>
@@ -61,7 +62,7 @@ Validated<std::vector<Op>> read_operations(std::string_view body, std::size_t ma
         if (!op) {
             const auto& [reason, detail] = op.error();
             return std::unexpected(
-                Rejection{reason, "operation " + std::to_string(element.index) + ": " + detail});
+                Rejection{reason, formatted("operation {}: {}", element.index, detail)});
         }
         ops.push_back(std::move(*op));
     }

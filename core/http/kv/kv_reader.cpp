@@ -1,5 +1,6 @@
 #include "http/kv/kv_reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 #include <algorithm>
@@ -28,8 +29,7 @@ std::string read_key(BodyObject& fields, std::string_view name, std::string_view
     if (key.empty() || key.find('\0') != key.npos || !valid_utf8(key)) {
         fields.reject_as("bad_key", std::string(name) + " must be a non-empty string without NUL");
     } else if (key.size() > kMaxKeyBytes) {
-        fields.reject_as("key_too_large",
-                         std::string(name) + " exceeds " + std::to_string(kMaxKeyBytes) + " bytes");
+        fields.reject_as("key_too_large", formatted("{} exceeds {} bytes", name, kMaxKeyBytes));
     }
     return std::string(key);
 }
@@ -41,7 +41,7 @@ std::vector<std::string> read_keys(BodyObject& fields) {
         fields.reject_as("bad_request", "keys must be an array of strings");
     } else if (list.has_more_children_than(kMaxKeysPerCall)) {
         fields.reject_as("too_many_keys",
-                         "keys has more than " + std::to_string(kMaxKeysPerCall) + " elements");
+                         formatted("keys has more than {} elements", kMaxKeysPerCall));
     } else {
         for (const auto& key : list) {
             keys.push_back(read_key(fields, "an element of keys", key.value.text()));
@@ -75,8 +75,7 @@ std::string read_value(BodyObject& fields) {
     if (value.empty()) {
         fields.reject_as("bad_request", "value is required");
     } else if (value.size() > kMaxValueBytes) {
-        fields.reject_as("value_too_large",
-                         "value exceeds " + std::to_string(kMaxValueBytes) + " bytes");
+        fields.reject_as("value_too_large", formatted("value exceeds {} bytes", kMaxValueBytes));
     }
     return value;
 }
@@ -168,7 +167,7 @@ Validated<std::vector<KvOp>> read_ops(std::string_view body, const Limits& limit
         keys += std::max({std::size_t{1}, op.keys.size(), static_cast<std::size_t>(op.limit)});
         if (keys > limits.keys) {
             fields.reject_as("too_many_keys",
-                             "the call covers more than " + std::to_string(limits.keys) + " keys");
+                             formatted("the call covers more than {} keys", limits.keys));
         }
         return op;
     });

@@ -1,5 +1,7 @@
 #include "http/kv/lock_reader.hpp"
 
+#include "base/text/formatted.hpp"
+
 #include <algorithm>
 #include <set>
 
@@ -15,9 +17,9 @@ std::string read_label(BodyObject& fields, std::string_view name, std::string_vi
     std::string text = fields[name].text();
     const auto is_control = [](unsigned char c) { return c < 0x20 || c == 0x7F; };
     if (text.empty() || text.size() > kMaxLabelBytes || std::ranges::any_of(text, is_control)) {
-        fields.reject_as(reason, std::string(name) + " must be a string of 1 to " +
-                                     std::to_string(kMaxLabelBytes) +
-                                     " bytes without control characters");
+        fields.reject_as(
+            reason, formatted("{} must be a string of 1 to {} bytes without control characters",
+                              name, kMaxLabelBytes));
     }
     return text;
 }
@@ -26,7 +28,7 @@ LockOp read_lock_op(BodyObject& fields) {
     LockOp op;
     op.kind = static_cast<LockOp::Kind>(read_op_name(fields, LockOp::kNames));
     op.name = read_label(fields, "name", "bad_name");
-    if (op.name.find('#') != std::string::npos) {
+    if (op.name.contains('#')) {
         fields.reject_as("bad_name", "name must not contain #");
     }
     if (op.kind == LockOp::Kind::acquire || op.kind == LockOp::Kind::renew) {
@@ -65,8 +67,8 @@ Validated<std::vector<LockOp>> read_lock_ops(std::string_view body) {
         }
         keys += op.kind == LockOp::Kind::get ? kKeysPerGet : static_cast<std::size_t>(op.limit);
         if (keys > kMaxKeysPerCall) {
-            fields.reject_as("too_many_keys", "the call covers more than " +
-                                                  std::to_string(kMaxKeysPerCall) + " slots");
+            fields.reject_as("too_many_keys",
+                             formatted("the call covers more than {} slots", kMaxKeysPerCall));
         }
         return op;
     });

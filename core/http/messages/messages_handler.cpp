@@ -124,7 +124,7 @@ Result<std::optional<broker::Recipients>> read_to_group(std::string_view text) {
     if (root) {
         return read_recipients((*root)["toGroup"]);
     }
-    if (text.find("toGroup") != std::string_view::npos) {
+    if (text.contains("toGroup")) {
         return fail(root.error());
     }
     return std::nullopt;

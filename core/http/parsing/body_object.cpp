@@ -1,6 +1,7 @@
 #include "http/parsing/body_object.hpp"
 
 #include "base/assert.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 #include <algorithm>
@@ -98,12 +99,9 @@ void BodyObject::each(std::string_view name, std::size_t max_elements,
             return;
         }
         if (element.index == max_elements) {
-            reject(std::string(name) + " has more than " + std::to_string(max_elements) +
-                       " elements",
-                   Errc::too_large);
+            reject(formatted("{} has more than {} elements", name, max_elements), Errc::too_large);
         } else if (const auto done = read(element.value); !done) {
-            reject(std::string(name) + "[" + std::to_string(element.index) +
-                       "]: " + done.error().message,
+            reject(formatted("{}[{}]: {}", name, element.index, done.error().message),
                    done.error().code);
         }
     }

@@ -232,7 +232,7 @@ BodyValue::Iterator& BodyValue::Iterator::operator++() {
 void BodyValue::Iterator::read_child() {
     if (const auto name = named_ ? take_value(rest_) : std::string_view(); !name.empty()) {
         child_.name = without_delimiters(name);
-        if (child_.name.find('\\') != std::string_view::npos) {
+        if (child_.name.contains('\\')) {
             decoded_name_ = unescape(child_.name);
             child_.name = decoded_name_;
         }

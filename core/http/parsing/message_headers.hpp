@@ -1,5 +1,6 @@
 #pragma once
 #include "base/result.hpp"
+#include "base/text/formatted.hpp"
 
 #include <string_view>
 
@@ -17,8 +18,7 @@ inline Result<std::string_view> read_headers(std::string_view json) {
         return fail(Errc::invalid_argument, "headers must be an object");
     }
     if (json.size() > kMaxBytes) {
-        return fail(Errc::too_large,
-                    "headers must not exceed " + std::to_string(kMaxBytes) + " bytes");
+        return fail(Errc::too_large, formatted("headers must not exceed {} bytes", kMaxBytes));
     }
     return json;
 }

@@ -1,5 +1,6 @@
 #include "http/parsing/page_reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "model/names.hpp"
 
@@ -65,8 +66,7 @@ Result<PageQuery> read_page(const Query& query, std::int32_t default_limit) {
 
 Result<std::int32_t> read_number(const Query& query, std::string_view name, std::int32_t fallback,
                                  std::int32_t least, std::int32_t most) {
-    const std::string allowed =
-        "a whole number from " + std::to_string(least) + " to " + std::to_string(most);
+    const std::string allowed = formatted("a whole number from {} to {}", least, most);
     const auto given = query.integer(name, allowed);
     if (!given) {
         return fail(given.error());

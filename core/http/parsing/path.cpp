@@ -1,5 +1,6 @@
 #include "http/parsing/path.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 #include <algorithm>
@@ -19,12 +20,13 @@ Result<std::vector<std::string>> decode_path(std::string_view path) {
         auto decoded = percent_decode(raw, false);
         if (!decoded) {
             return fail(Errc::invalid_argument,
-                        "segment " + std::to_string(segments.size() + 1) +
-                            " of the path has a bad percent escape; allowed: % and two hex digits");
+                        formatted("segment {} of the path has a bad percent escape; allowed: % and "
+                                  "two hex digits",
+                                  segments.size() + 1));
         }
         if (!valid_utf8(*decoded)) {
-            return fail(Errc::invalid_argument, "segment " + std::to_string(segments.size() + 1) +
-                                                    " of the path is not UTF-8");
+            return fail(Errc::invalid_argument,
+                        formatted("segment {} of the path is not UTF-8", segments.size() + 1));
         }
         segments.push_back(std::move(*decoded));
         if (slash == std::string_view::npos) {

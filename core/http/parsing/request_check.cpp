@@ -42,7 +42,7 @@ const Shape::Field* field_named(const Shape& shape, std::string_view name) {
 const Shape::Field* field_meant(const Shape& shape, std::string_view name) {
     std::vector<std::string_view> names;
     for (const Shape::Field& field : shape.fields) {
-        if (std::ranges::count(field.confused, name) > 0) {
+        if (std::ranges::contains(field.confused, name)) {
             return &field;
         }
         names.push_back(field.name);
@@ -237,7 +237,7 @@ void RequestCheck::check_combinations(const Container& object) {
         if (!object.given[i] || object.op.empty()) {
             continue;
         }
-        if (std::ranges::find(field.ops, object.op) == field.ops.end()) {
+        if (!std::ranges::contains(field.ops, object.op)) {
             warn("field " + path_of(field.name) + " has no effect on " + escaped(object.op));
         } else if (!field.unless.empty() && given(field.unless)) {
             auto problem = "field " + path_of(field.name) + " has no effect beside " + field.unless;
@@ -277,8 +277,7 @@ std::string RequestCheck::escaped(std::string_view name) {
 }
 
 void RequestCheck::warn(std::string text) {
-    if (!rejection_ && warnings_.size() < kMaxWarnings &&
-        std::ranges::find(warnings_, text) == warnings_.end()) {
+    if (!rejection_ && warnings_.size() < kMaxWarnings && !std::ranges::contains(warnings_, text)) {
         warnings_.push_back(std::move(text));
     }
 }

@@ -51,7 +51,7 @@ Result<void> set_filter(JobSelection& selection, std::string_view name, std::str
             (name == "from" ? selection.from_at : selection.to_at) = time;
         });
     }
-    if (name == "state" && std::ranges::count(kStates, text) == 0) {
+    if (name == "state" && !std::ranges::contains(kStates, text)) {
         return fail(not_allowed(name, either_of(kStates), text));
     }
     auto& filter = name == "partition"       ? selection.partition
@@ -99,9 +99,9 @@ Result<JobSelection> read_command(
     JobSelection selection;
     for (const auto& [index, name, value] : *root) {
         Result<void> read;
-        if (std::ranges::count(names, name) == 0) {
+        if (!std::ranges::contains(names, name)) {
             read = fail(not_allowed("a field", either_of(names), name));
-        } else if (std::ranges::count(others, name) > 0) {
+        } else if (std::ranges::contains(others, name)) {
             read = read_other(name, value);
         } else if (!value.is(json::Kind::string)) {
             read = fail(Errc::invalid_argument, std::string(name) + " must be a string");

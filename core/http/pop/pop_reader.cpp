@@ -143,8 +143,8 @@ Result<void> check_consumer_labels(std::string_view text) {
     std::set<std::string_view> names;
     bool valid = !text.ends_with(',');
     plugin::Labels{text}.visit([&](std::string_view name, std::string_view value) {
-        valid = valid && !name.empty() && !value.empty() &&
-                value.find('=') == std::string_view::npos && names.insert(name).second;
+        valid = valid && !name.empty() && !value.empty() && !value.contains('=') &&
+                names.insert(name).second;
     });
     if (!valid || names.size() > kMaxLabels || std::ranges::count(text, '=') != std::ssize(names)) {
         return fail(

@@ -1,5 +1,6 @@
 #include "http/push/push_reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "http/jobs/job_options.hpp"
 #include "http/parsing/body_events.hpp"
@@ -17,8 +18,7 @@ namespace {
 constexpr std::size_t kGuessedItemBytes = 256, kMaxReserved = 256;
 
 bool has_control(std::string_view text) noexcept {
-    return std::any_of(text.begin(), text.end(),
-                       [](char c) { return static_cast<unsigned char>(c) < 0x20; });
+    return std::ranges::any_of(text, [](char c) { return static_cast<unsigned char>(c) < 0x20; });
 }
 
 // Follows the document: root object, its `items`, one item.
@@ -172,7 +172,7 @@ private:
 
     bool begin_item() {
         if (items_.size() == kMaxPushItems) {
-            return stop("more than " + std::to_string(kMaxPushItems) + " items in one request",
+            return stop(formatted("more than {} items in one request", kMaxPushItems),
                         Errc::too_large);
         }
         queue_.reset();
@@ -199,8 +199,8 @@ private:
         }
         if (transaction_id_) {
             if (transaction_id_->size() > kMaxTransactionIdBytes) {
-                return stop("transactionId of " + item_text() + " exceeds the " +
-                            std::to_string(kMaxTransactionIdBytes) + "-byte limit");
+                return stop(formatted("transactionId of {} exceeds the {}-byte limit", item_text(),
+                                      kMaxTransactionIdBytes));
             }
             if (auto ok = check_transaction_id("transactionId", *transaction_id_); !ok) {
                 return stop_name(ok.error());

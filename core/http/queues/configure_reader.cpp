@@ -1,5 +1,6 @@
 #include "http/queues/configure_reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "http/jobs/job_reader.hpp"
 #include "http/parsing/query.hpp"
 #include "http/parsing/request_names.hpp"
@@ -42,9 +43,9 @@ Result<std::string> read_number(const QueueOption& option, BodyValue value) {
         json::Writer(rounded).number(*n);
         return rounded;
     }
-    const std::string allowed = (option.fractional ? "a number from " : "an integer from ") +
-                                std::to_string(option.min) + " to " + std::to_string(option.max) +
-                                (option.unit.empty() ? "" : " ") + std::string(option.unit);
+    const std::string allowed =
+        formatted("{} from {} to {}{}{}", option.fractional ? "a number" : "an integer", option.min,
+                  option.max, option.unit.empty() ? "" : " ", option.unit);
     return fail(not_allowed(option.name, allowed, shown(value)));
 }
 
@@ -69,8 +70,7 @@ Result<std::string> read_word(const QueueOption& option, BodyValue value) {
         return json::quoted(text);
     }
     return fail(not_allowed(option.name,
-                            "at most " + std::to_string(option.max) +
-                                " characters out of A-Z a-z 0-9 . _ -",
+                            formatted("at most {} characters out of A-Z a-z 0-9 . _ -", option.max),
                             shown(value)));
 }
 
@@ -223,11 +223,11 @@ Result<std::string> read_queue_option(const QueueOption& option, BodyValue value
 std::expected<Configuration, ConfigurationError>
 read_configuration(std::string_view tenant, std::string_view body, bool merges, bool has_key) {
     if (body.size() > kMaxConfigureBodyBytes) {
-        return configuration_error(Error{Errc::too_large,
-                                         "a configure body must not exceed " +
-                                             std::to_string(kMaxConfigureBodyBytes) +
-                                             " bytes, got " + std::to_string(body.size()),
-                                         {}});
+        return configuration_error(
+            Error{Errc::too_large,
+                  formatted("a configure body must not exceed {} bytes, got {}",
+                            kMaxConfigureBodyBytes, body.size()),
+                  {}});
     }
     const auto root = BodyValue::parse_object(body);
     if (!root) {
@@ -293,8 +293,7 @@ std::optional<std::chrono::milliseconds> read_period(BodyObject& fields, std::st
     }
     const std::int64_t time = fields[name].integer().value_or(-1);
     if (time < min || time > kLongestMs) {
-        fields.reject(std::string(name) + " must be a whole number from " + std::to_string(min) +
-                      " to " + std::to_string(kLongestMs));
+        fields.reject(formatted("{} must be a whole number from {} to {}", name, min, kLongestMs));
     }
     return std::chrono::milliseconds(time);
 }

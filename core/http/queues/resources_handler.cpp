@@ -1,5 +1,6 @@
 // Queues as resources.
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "broker/jobs/backlog.hpp"
 #include "broker/queues/operations.hpp"
 #include "broker/queues/queue_records.hpp"
@@ -50,8 +51,9 @@ void warn_of_ineffective_options(std::string_view response, RequestCheck& check)
     const json::Value retries = options["retryLimit"];
     if (deliveries > 0 && retries.integer().value_or(0) >= deliveries &&
         !is_default(*find_queue_option("retryLimit"), retries)) {
-        check.warn("maxDeliveries ends a message after " + std::to_string(deliveries) +
-                   " deliveries, before retryLimit is reached");
+        check.warn(formatted(
+            "maxDeliveries ends a message after {} deliveries, before retryLimit is reached",
+            deliveries));
     }
 }
 

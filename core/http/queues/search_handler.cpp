@@ -33,7 +33,7 @@ const List* find_list(std::string_view name) {
 }
 
 Result<std::string> check_sort(std::string_view sort, const List& list) {
-    if (sort == "name" || std::count(list.sorts.begin(), list.sorts.end(), sort) > 0) {
+    if (sort == "name" || std::ranges::contains(list.sorts, sort)) {
         return std::string(sort);
     }
     std::string allowed = "one of name";

@@ -158,7 +158,7 @@ std::expected<auth::Identity, Access::Unidentified> Access::identify(const Reque
 }
 
 bool Access::skipped(const std::vector<std::string>& segments) const {
-    return std::find(skipped_.begin(), skipped_.end(), segments) != skipped_.end();
+    return std::ranges::contains(skipped_, segments);
 }
 
 } // namespace queen::http

@@ -1,6 +1,7 @@
 #include "http/routing/audit_log.hpp"
 
 #include "base/json/json.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "http/parsing/body_value.hpp"
 
@@ -56,10 +57,9 @@ std::string without_argument_values(std::string_view body) {
 }
 
 std::string format_audit_record(const AuditRecord& record) {
-    std::string line = "action=" + quote(record.action) + " caller=" + quote(record.caller) +
-                       " tenant=" + std::string(record.tenant) +
-                       " status=" + std::to_string(record.status) +
-                       " target=" + quote(record.target);
+    std::string line =
+        formatted("action={} caller={} tenant={} status={} target={}", quote(record.action),
+                  quote(record.caller), record.tenant, record.status, quote(record.target));
     if (!record.input.empty()) {
         line += " input=" + quote(record.input);
     }

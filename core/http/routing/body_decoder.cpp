@@ -2,6 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "base/on_exit.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text_input.hpp"
 #include "http/routing/error_map.hpp"
 
@@ -80,8 +81,8 @@ Result<BodyDecoder::Reservation> BodyDecoder::decompress(std::string& body) cons
         }
         const std::size_t count = block.size() - stream.avail_out;
         if (plain.size() + count > body_limit_) {
-            return fail(Errc::too_large, "the decompressed body is larger than " +
-                                             std::to_string(body_limit_) + " bytes");
+            return fail(Errc::too_large,
+                        formatted("the decompressed body is larger than {} bytes", body_limit_));
         }
         if (share->add(count) > total_limit_) {
             return fail(Errc::overloaded, "too many large request bodies are in progress");

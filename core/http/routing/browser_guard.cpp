@@ -49,7 +49,7 @@ bool is_browser(const Request& request) {
 bool may_be_disguised_browser(const Request& request) {
     return header(request, "connection") == "keep-alive" &&
            header(request, "sec-fetch-mode").empty() &&
-           std::any_of(request.headers.begin(), request.headers.end(), [](const auto& field) {
+           std::ranges::any_of(request.headers, [](const auto& field) {
                return Poco::icompare(field.first, "accept-language") == 0;
            });
 }
@@ -62,7 +62,7 @@ bool has_trusted_host(const Request& request, std::span<const std::string> allow
     const std::string_view host = host_of(header(request, "host"));
     const bool address = host.starts_with('[') || host.find_first_not_of("0123456789.") == kNone;
     return address || host == "localhost" ||
-           std::any_of(allowed.begin(), allowed.end(), [&](const std::string& origin) {
+           std::ranges::any_of(allowed, [&](const std::string& origin) {
                return host_of(authority_of(origin)) == host;
            });
 }
@@ -70,7 +70,7 @@ bool has_trusted_host(const Request& request, std::span<const std::string> allow
 bool has_trusted_origin(const Request& request, std::span<const std::string> allowed) {
     const std::string_view given = header(request, "origin");
     const std::string_view origin = origin_of(given.empty() ? header(request, "referer") : given);
-    if (std::find(allowed.begin(), allowed.end(), origin) != allowed.end()) {
+    if (std::ranges::contains(allowed, origin)) {
         return true;
     }
     if (const std::string_view site = header(request, "sec-fetch-site"); !site.empty()) {

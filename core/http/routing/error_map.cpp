@@ -30,7 +30,7 @@ bool says_not_found(std::string_view text) {
     std::string lower(text);
     std::transform(lower.begin(), lower.end(), lower.begin(),
                    [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-    return lower.find("not found") != std::string::npos;
+    return lower.contains("not found");
 }
 
 } // namespace

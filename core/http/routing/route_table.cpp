@@ -79,7 +79,7 @@ RouteTable::Match RouteTable::find(std::string_view method,
             match.allowed.push_back("HEAD");
         }
     }
-    std::sort(match.allowed.begin(), match.allowed.end());
+    std::ranges::sort(match.allowed);
     match.allowed.erase(std::unique(match.allowed.begin(), match.allowed.end()),
                         match.allowed.end());
     return match;

@@ -3,6 +3,7 @@
 #include "base/assert.hpp"
 #include "base/await.hpp"
 #include "base/response_budget.hpp"
+#include "base/text/formatted.hpp"
 #include "http/parsing/path.hpp"
 #include "http/routing/audit_log.hpp"
 #include "http/routing/browser_guard.hpp"
@@ -14,10 +15,7 @@ namespace queen::http {
 namespace {
 
 Reply wrong_method(const std::vector<std::string_view>& allowed) {
-    std::string list;
-    for (const std::string_view method : allowed) {
-        list.append(list.empty() ? "" : ", ").append(method);
-    }
+    std::string list = joined(allowed);
     Reply reply = error_reply(405, "method_not_allowed", "method not allowed; allowed: " + list);
     reply.headers.emplace_back("Allow", std::move(list));
     return reply;

@@ -1,5 +1,7 @@
 #include "http/server/chunked.hpp"
 
+#include "base/text/formatted.hpp"
+
 #include <algorithm>
 
 namespace queen::http {
@@ -104,8 +106,8 @@ ChunkedBody::Verdict ChunkedBody::on_size(char byte) {
 
 ChunkedBody::Verdict ChunkedBody::on_extension(char byte) {
     if (++extension_bytes_ > kExtensionBytes) {
-        return refuse(400, "the chunk extensions of the body are longer than " +
-                               std::to_string(kExtensionBytes) + " bytes");
+        return refuse(400, formatted("the chunk extensions of the body are longer than {} bytes",
+                                     kExtensionBytes));
     }
     if (state_ == State::blank) {
         if (byte == ';') {
@@ -128,8 +130,7 @@ ChunkedBody::Verdict ChunkedBody::on_size_end(std::size_t body_bytes) {
         return Verdict::more;
     }
     if (left_ > most_ - std::min(most_, body_bytes)) {
-        return refuse(413,
-                      "the body of the request is longer than " + std::to_string(most_) + " bytes");
+        return refuse(413, formatted("the body of the request is longer than {} bytes", most_));
     }
     state_ = State::data;
     return Verdict::more;
@@ -144,8 +145,8 @@ ChunkedBody::Verdict ChunkedBody::on_trailer(char byte) {
         return refuse(400, "a trailer line ends in LF without CR");
     }
     if (++trailer_bytes_ > kTrailerBytes) {
-        return refuse(431, "the trailers of the body are longer than " +
-                               std::to_string(kTrailerBytes) + " bytes");
+        return refuse(
+            431, formatted("the trailers of the body are longer than {} bytes", kTrailerBytes));
     }
     trailer_.push_back(byte);
     return Verdict::more;

@@ -36,8 +36,8 @@ const std::string& date_field() {
 bool owned_by_front(std::string_view name) noexcept {
     constexpr std::array<std::string_view, 6> kOwned = {
         "Content-Length", "Content-Type", "Connection", "Date", "Transfer-Encoding", "Keep-Alive"};
-    return std::any_of(kOwned.begin(), kOwned.end(),
-                       [&](std::string_view owned) { return same_word(name, owned); });
+    return std::ranges::any_of(kOwned,
+                               [&](std::string_view owned) { return same_word(name, owned); });
 }
 
 std::string harmless(std::string_view value) {

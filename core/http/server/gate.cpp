@@ -1,5 +1,7 @@
 #include "http/server/gate.hpp"
 
+#include "base/text/formatted.hpp"
+
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -41,7 +43,7 @@ bool is(char byte, std::uint8_t bits) noexcept {
     return (kClasses[static_cast<unsigned char>(byte)] & bits) != 0;
 }
 bool all(std::string_view text, std::uint8_t bits) noexcept {
-    return std::all_of(text.begin(), text.end(), [&](char byte) { return is(byte, bits); });
+    return std::ranges::all_of(text, [&](char byte) { return is(byte, bits); });
 }
 bool digit(char byte) noexcept {
     return byte >= '0' && byte <= '9';
@@ -154,10 +156,12 @@ Gate::Verdict Gate::scan(std::string_view bytes) {
             if (window < limit) {
                 return Verdict::more;
             }
-            return limited_by_uri ? refuse(414, "the request target is longer than " +
-                                                    std::to_string(uri_limit) + " bytes")
-                                  : refuse(431, "the request line and headers are longer than " +
-                                                    std::to_string(limit) + " bytes");
+            return limited_by_uri
+                       ? refuse(414,
+                                formatted("the request target is longer than {} bytes", uri_limit))
+                       : refuse(431,
+                                formatted("the request line and headers are longer than {} bytes",
+                                          limit));
         }
         const auto lf = static_cast<std::size_t>(static_cast<const char*>(found) - bytes.data());
         std::string_view line = bytes.substr(line_begin_, lf - line_begin_);
@@ -202,8 +206,7 @@ Gate::Verdict Gate::request_line(std::string_view line, std::size_t begin) {
     }
     const std::size_t uri_limit = std::min(limits_->uri_bytes, kUriBytes);
     if (target.size() > uri_limit) {
-        return refuse(414,
-                      "the request target is longer than " + std::to_string(uri_limit) + " bytes");
+        return refuse(414, formatted("the request target is longer than {} bytes", uri_limit));
     }
     if (!all(target, kTarget)) {
         return refuse(400, "the request target contains an invalid character; percent-encode it");
@@ -236,8 +239,8 @@ Gate::Verdict Gate::field_line(std::string_view line) {
         return refuse(field.status, field.problem);
     }
     if (++fields_ > limits_->fields) {
-        return refuse(431, "the request has more than " + std::to_string(limits_->fields) +
-                               " header fields");
+        return refuse(431,
+                      formatted("the request has more than {} header fields", limits_->fields));
     }
     switch (field.name.size()) {
     case 4:
@@ -288,7 +291,7 @@ Gate::Verdict Gate::content_length(std::string_view value) {
         return refuse(400, "Content-Length is given twice");
     }
     has_length_ = true;
-    if (value.empty() || !std::all_of(value.begin(), value.end(), digit)) {
+    if (value.empty() || !std::ranges::all_of(value, digit)) {
         return refuse(400, "Content-Length is not a plain decimal number");
     }
     std::uint64_t length = 0;

@@ -1,5 +1,7 @@
 #include "http/server/listener.hpp"
 
+#include "base/text/formatted.hpp"
+
 #include <netdb.h>
 #include <netinet/in.h>
 #include <sys/resource.h>
@@ -17,7 +19,7 @@ namespace queen::http {
 namespace {
 
 std::string where(const std::string& address, std::uint16_t port) {
-    return "port " + std::to_string(port) + " on " + (address.empty() ? "*" : address);
+    return formatted("port {} on {}", port, address.empty() ? "*" : address);
 }
 
 Error bind_error(int error, const std::string& address, std::uint16_t port) {

@@ -1,6 +1,7 @@
 #include "http/server/loop.hpp"
 
 #include "base/assert.hpp"
+#include "base/text/formatted.hpp"
 #include "http/server/codec.hpp"
 
 #include <Poco/Logger.h>
@@ -261,10 +262,10 @@ void Loop::admit(Descriptor socket) {
 
 void Loop::begin_serving(Connection& connection) {
     if (connection.refused) {
-        refuse(connection, {503,
-                            "the broker has reached its limit of " +
-                                std::to_string(connection_limit_) + " connections",
-                            true});
+        refuse(connection,
+               {503,
+                formatted("the broker has reached its limit of {} connections", connection_limit_),
+                true});
         return;
     }
     start_wait(connection, Wait::idle);

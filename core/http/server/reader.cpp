@@ -1,5 +1,6 @@
 #include "http/server/reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "http/server/codec.hpp"
 
 #include <algorithm>
@@ -116,8 +117,8 @@ RequestReader::Outcome RequestReader::begin_body(std::string_view bytes, std::si
         break;
     case Framing::length:
         if (pending.length > limits_.body_bytes) {
-            return refuse({413, "the body of the request is longer than " +
-                                    std::to_string(limits_.body_bytes) + " bytes"});
+            return refuse({413, formatted("the body of the request is longer than {} bytes",
+                                          limits_.body_bytes)});
         }
         if (!budget_.fits(pending.length)) {
             return refuse_budget();
@@ -212,10 +213,11 @@ RequestReader::Outcome RequestReader::refuse(Refusal refusal) {
 }
 
 RequestReader::Outcome RequestReader::refuse_budget() {
-    return refuse({503,
-                   "the bodies of all requests in flight are limited to " +
-                       std::to_string(budget_.limit()) + " bytes; try again",
-                   true});
+    return refuse(
+        {503,
+         formatted("the bodies of all requests in flight are limited to {} bytes; try again",
+                   budget_.limit()),
+         true});
 }
 
 Whole RequestReader::take() {

@@ -1,5 +1,6 @@
 #include "http/streams/stream_reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "http/ack/ack_fields.hpp"
 #include "http/parsing/body_object.hpp"
@@ -24,12 +25,11 @@ constexpr std::int32_t kMaxClaimSeconds = 604800;
 /// Unlike names, keys may contain control characters: the clients use them as separators.
 Result<std::string> read_state_key(const std::string& name, BodyValue field) {
     std::string key = field.text();
-    if (!field.is(json::Kind::string) || key.find('\0') != std::string::npos) {
+    if (!field.is(json::Kind::string) || key.contains('\0')) {
         return fail(Errc::invalid_argument, name + " must be a string without NUL");
     }
     if (key.size() > kMaxStateKeyBytes) {
-        return fail(Errc::too_large,
-                    name + " exceeds " + std::to_string(kMaxStateKeyBytes) + " bytes");
+        return fail(Errc::too_large, formatted("{} exceeds {} bytes", name, kMaxStateKeyBytes));
     }
     return key;
 }
@@ -52,7 +52,7 @@ std::int32_t read_cycle_count(BodyObject& object, const std::string& name, std::
                               std::int32_t max) {
     const double count = object.number(name).value_or(fallback);
     if (count < 0 || count > max || count != std::floor(count)) {
-        object.reject(name + " must be a whole number from 0 to " + std::to_string(max));
+        object.reject(formatted("{} must be a whole number from 0 to {}", name, max));
         return fallback;
     }
     return static_cast<std::int32_t>(count);

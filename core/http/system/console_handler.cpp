@@ -17,8 +17,8 @@ std::string content_type(std::string_view name) {
     constexpr std::array kTypes{std::pair{".html", "text/html"}, std::pair{".css", "text/css"},
                                 std::pair{".js", "text/javascript"},
                                 std::pair{".svg", "image/svg+xml"}};
-    const auto* type = std::find_if(kTypes.begin(), kTypes.end(),
-                                    [&](const auto& each) { return name.ends_with(each.first); });
+    const auto* type =
+        std::ranges::find_if(kTypes, [&](const auto& each) { return name.ends_with(each.first); });
     return std::string(type == kTypes.end() ? "text/plain" : type->second) + "; charset=utf-8";
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/json/json.hpp"
 #include "base/text/base64.hpp"
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "broker/timers/timer_payload.hpp"
 #include "http/jobs/job_options.hpp"
@@ -61,7 +62,7 @@ TimerOp::Kind read_kind(BodyObject& fields) {
 
 void reject_server_owned(BodyValue object, BodyObject& fields) {
     for (const auto& member : object) {
-        if (member.name.starts_with('_') || std::ranges::count(kServerOwned, member.name) > 0) {
+        if (member.name.starts_with('_') || std::ranges::contains(kServerOwned, member.name)) {
             fields.reject_as("timers_server_owned_field",
                              "'" + std::string(member.name) +
                                  "' is set by the broker; remove it from the request");
@@ -118,8 +119,8 @@ std::optional<WallTime> read_at(BodyObject& fields, const settings::TimerSetting
             "at must be a time since 1970 with a UTC offset, such as 2030-01-31T09:00:00Z");
     } else if (*at - SystemClock::wall() >
                std::chrono::floor<std::chrono::microseconds>(limits.max_horizon)) {
-        fields.reject_as(kBeyondHorizon, "at must not be more than " +
-                                             std::to_string(horizon_ms(limits)) + " ms from now");
+        fields.reject_as(kBeyondHorizon,
+                         formatted("at must not be more than {} ms from now", horizon_ms(limits)));
     }
     return at;
 }
@@ -151,8 +152,9 @@ void read_recurrence(BodyObject& fields, const settings::TimerSettings& limits, 
     constexpr std::size_t kMaxSeriesBytes =
         kMaxTransactionIdBytes - std::string_view("@2030-01-31T09:00:00.000Z").size();
     if (op.recurs() && op.transaction_id.size() > kMaxSeriesBytes) {
-        fields.reject_as("timers_bad_txn", "txn of a recurring timer must not exceed " +
-                                               std::to_string(kMaxSeriesBytes) + " bytes");
+        fields.reject_as(
+            "timers_bad_txn",
+            formatted("txn of a recurring timer must not exceed {} bytes", kMaxSeriesBytes));
     }
 }
 
@@ -226,7 +228,7 @@ void read_message(std::string_view tenant, BodyObject& fields,
 
 /// @param reason empty for the general one
 TimerRefusal op_refusal(std::size_t index, std::string_view reason, const Error& error) {
-    const std::string where = "operation " + std::to_string(index) + ": ";
+    const std::string where = formatted("operation {}: ", index);
     if (reason == kBadName) {
         return timer_name_refusal(error, where);
     }
@@ -349,10 +351,9 @@ read_timer_ops(std::string_view tenant, BodyValue array, const settings::TimerSe
                 op_refusal(element.index, {}, {Errc::invalid_argument, "is not an object", {}}));
         }
         if (element.index >= static_cast<std::size_t>(limits.max_ops)) {
-            return std::unexpected(TimerRefusal{.reason = "timers_too_many_ops",
-                                                .detail = "more than " +
-                                                          std::to_string(limits.max_ops) +
-                                                          " operations in one request"});
+            return std::unexpected(TimerRefusal{
+                .reason = "timers_too_many_ops",
+                .detail = formatted("more than {} operations in one request", limits.max_ops)});
         }
         JobOptionReader options(check);
         BodyObject fields(element.value,

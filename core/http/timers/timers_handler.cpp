@@ -196,7 +196,7 @@ std::expected<std::string_view, Reply> read_prefix(const Query& query) {
     if (prefix.empty()) {
         return invalid("timers_count_prefix_required", "prefix must have 1 to 128 bytes");
     }
-    if (prefix.find('\0') != std::string_view::npos) {
+    if (prefix.contains('\0')) {
         return invalid("timers_count_prefix_invalid", "prefix must not contain a NUL byte");
     }
     if (prefix.size() > kMaxPrefixBytes) {

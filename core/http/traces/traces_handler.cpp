@@ -1,3 +1,4 @@
+#include "base/text/formatted.hpp"
 #include "broker/traces/traces.hpp"
 #include "http/parsing/body_object.hpp"
 #include "http/parsing/page_reader.hpp"
@@ -27,7 +28,7 @@ std::vector<std::string> read_trace_names(BodyObject& body) {
             return fail(Errc::invalid_argument, "must be a string");
         }
         std::string text = name.text();
-        if (text.empty() || std::ranges::find(names, text) != names.end()) {
+        if (text.empty() || std::ranges::contains(names, text)) {
             return {};
         }
         return check_name("traceNames", names.emplace_back(std::move(text)));
@@ -59,8 +60,7 @@ Result<Trace> read_trace(std::string_view text) {
     if (!body["data"].given()) {
         body.reject("data is required");
     } else if (body["data"].bytes().size() > kMaxDataBytes) {
-        body.reject("data is larger than " + std::to_string(kMaxDataBytes) + " bytes",
-                    Errc::too_large);
+        body.reject(formatted("data is larger than {} bytes", kMaxDataBytes), Errc::too_large);
     } else {
         trace.data = body["data"].bytes();
     }

@@ -1,5 +1,6 @@
 #include "http/transactions/position_reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "http/parsing/request_names.hpp"
 
@@ -32,9 +33,8 @@ Result<broker::PositionOp> read_position_op(std::string_view tenant, BodyValue v
     if (object["metadata"].given()) {
         const auto& metadata = op.metadata.emplace(object.string("metadata"));
         if (metadata.size() > kMaxMetadataBytes) {
-            object.reject("metadata is longer than " + std::to_string(kMaxMetadataBytes) +
-                          " bytes");
-        } else if (metadata.find('\0') != std::string::npos) {
+            object.reject(formatted("metadata is longer than {} bytes", kMaxMetadataBytes));
+        } else if (metadata.contains('\0')) {
             object.reject("metadata must not contain a NUL character");
         }
     }
@@ -57,9 +57,9 @@ std::vector<broker::PositionOp> read_position_ops(std::string_view tenant, BodyO
         });
     });
     if (scopes.size() > kMaxScopes) {
-        root.reject("positions has more than " + std::to_string(kMaxScopes) +
-                        " pairs of queue and consumerGroup",
-                    Errc::too_large);
+        root.reject(
+            formatted("positions has more than {} pairs of queue and consumerGroup", kMaxScopes),
+            Errc::too_large);
     }
     return ops;
 }

@@ -1,5 +1,6 @@
 #include "http/transactions/transaction_reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "http/ack/ack_fields.hpp"
 #include "http/jobs/job_options.hpp"
@@ -20,13 +21,13 @@ using json::Kind;
 /// Adds the position of an operation, and of one of its items, to an error.
 std::unexpected<Error> fail_at(std::size_t operation, std::optional<std::size_t> item,
                                const std::string& message, Errc code = Errc::invalid_argument) {
-    return fail(code, "operation " + std::to_string(operation) +
-                          (item ? ", item " + std::to_string(*item) : "") + ": " + message);
+    return fail(code, formatted("operation {}{}: {}", operation,
+                                item ? ", item " + std::to_string(*item) : "", message));
 }
 
 std::unexpected<Error> too_many_items() {
-    return fail(Errc::too_large, "more than " + std::to_string(kMaxTransactionItems) +
-                                     " messages and acks in one transaction");
+    return fail(Errc::too_large, formatted("more than {} messages and acks in one transaction",
+                                           kMaxTransactionItems));
 }
 
 std::unexpected<Error> unknown_type(const std::string& type) {
@@ -193,7 +194,7 @@ read_transaction(std::string_view tenant, std::shared_ptr<const std::string> bod
     read.request.hold = std::move(body);
     // A repeated array replaces the earlier one, but both must be valid.
     for (const auto& [index, name, array] : value.value_or(BodyValue())) {
-        if (array.given() && !array.is(Kind::array) && std::ranges::count(arrays, name) > 0) {
+        if (array.given() && !array.is(Kind::array) && std::ranges::contains(arrays, name)) {
             root.reject(std::string(name) + " is not an array");
         } else if (name == "operations") {
             root.check(read_operations(array, read, check));

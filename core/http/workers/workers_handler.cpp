@@ -1,4 +1,5 @@
 // What a library's worker tells the broker apart from its pops and acks.
+#include "base/text/formatted.hpp"
 #include "broker/jobs/notices.hpp"
 #include "broker/workers/reports.hpp"
 #include "http/jobs/job_reader.hpp"
@@ -74,7 +75,7 @@ Result<void> copy_job(BodyValue value, json::Writer& out) {
 Result<broker::WorkerReport> read_worker_report(std::string_view body) {
     if (body.size() > kMaxReportBytes) {
         return fail(Errc::invalid_argument,
-                    "a report must not exceed " + std::to_string(kMaxReportBytes) + " bytes");
+                    formatted("a report must not exceed {} bytes", kMaxReportBytes));
     }
     BodyObject root(body, {"id", "app", "host", "pid", "library", "startedAt", "slots", "running",
                            "queues", "jobs", "stopped", "sharesSlots", "labels"});

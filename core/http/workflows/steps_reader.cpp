@@ -1,5 +1,6 @@
 #include "http/workflows/steps_reader.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "broker/produce/delayed_push.hpp"
 #include "http/ack/ack_fields.hpp"
@@ -25,7 +26,7 @@ constexpr std::size_t kMaxReasonBytes = std::size_t{4} << 10, kMaxTypesBytes = s
 
 std::string_view read_step_value(BodyObject& fields, std::size_t max_bytes) {
     if (fields["value"].bytes().size() > max_bytes) {
-        fields.reject("a value must not exceed " + std::to_string(max_bytes) + " bytes");
+        fields.reject(formatted("a value must not exceed {} bytes", max_bytes));
     }
     return fields["value"].exists() ? fields["value"].bytes() : "null";
 }

@@ -1,5 +1,6 @@
 #include "pluginhost/isolation/process.hpp"
 
+#include "base/text/formatted.hpp"
 #include "pluginhost/isolation/wire.hpp"
 
 #include <fcntl.h>
@@ -134,7 +135,7 @@ Process::~Process() {
 std::uint64_t Process::resident_bytes() const {
     std::uint64_t size = 0;
     std::uint64_t resident = 0;
-    std::ifstream("/proc/" + std::to_string(pid_) + "/statm") >> size >> resident;
+    std::ifstream(formatted("/proc/{}/statm", pid_)) >> size >> resident;
     return resident * static_cast<std::uint64_t>(::getpagesize());
 }
 

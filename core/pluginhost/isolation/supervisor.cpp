@@ -1,5 +1,6 @@
 #include "pluginhost/isolation/supervisor.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/one_line.hpp"
 #include "pluginhost/isolation/output_log.hpp"
 #include "settings/values.hpp"
@@ -140,7 +141,7 @@ private:
         if (stalled >= limits.ticks_until_killed) {
             cause_ = "hung for " + time_of(stalled);
         } else if (process_.resident_bytes() > limits.memory_bytes) {
-            cause_ = "used over " + std::to_string(limits.memory_bytes >> 20U) + " MiB of memory";
+            cause_ = formatted("used over {} MiB of memory", limits.memory_bytes >> 20U);
         }
         return !process_.has_ended();
     }

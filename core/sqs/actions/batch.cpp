@@ -1,5 +1,6 @@
 #include "sqs/actions/batch.hpp"
 
+#include "base/text/formatted.hpp"
 #include "sqs/protocol/characters.hpp"
 
 #include <algorithm>
@@ -15,8 +16,8 @@ ApiResult<std::vector<std::string_view>> read_ids(std::span<const Value> entries
     }
     if (entries.size() > kMaxEntries) {
         return fail(kTooManyEntriesInBatchRequest,
-                    "Maximum number of entries per request are 10. You have sent " +
-                        std::to_string(entries.size()) + ".");
+                    formatted("Maximum number of entries per request are 10. You have sent {}.",
+                              entries.size()));
     }
     std::vector<std::string_view> ids;
     for (const Value& entry : entries) {
@@ -26,7 +27,7 @@ ApiResult<std::vector<std::string_view>> read_ids(std::span<const Value> entries
                         "A batch entry id can only contain alphanumeric characters, hyphens and "
                         "underscores. It can be at most 80 letters long.");
         }
-        if (std::ranges::count(ids, id) > 0) {
+        if (std::ranges::contains(ids, id)) {
             return fail(kBatchEntryIdsNotDistinct, "Id " + std::string(id) + " repeated.");
         }
         ids.push_back(id);

@@ -1,5 +1,6 @@
 // Creating, finding, changing and deleting queues.
 #include "base/text/base64.hpp"
+#include "base/text/formatted.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/queues/operations.hpp"
 #include "model/names.hpp"
@@ -124,9 +125,9 @@ Response create_queue(Call& call) {
                   get_state(call.engine, call.tenant, deletion_key(queue.name)));
         if (deleted && call.cooldown.count() > 0) {
             co_return fail(kQueueDeletedRecently,
-                           "You must wait " + std::to_string(call.cooldown.count()) +
-                               " seconds after deleting a queue before you can create "
-                               "another with the same name.");
+                           formatted("You must wait {} seconds after deleting a queue before you "
+                                     "can create another with the same name.",
+                                     call.cooldown.count()));
         }
         QUEEN_TRY(const bool created, call.queues.save(call.tenant, queue));
         if (!created) {
@@ -224,7 +225,7 @@ Response get_attributes(Call& call) {
         }
     }
     QUEEN_CHECK(input.status());
-    const bool all = std::ranges::count(names, "All") > 0;
+    const bool all = std::ranges::contains(names, "All");
     StringMap attributes = call.queue->attributes(call.region);
     if (all ||
         std::ranges::any_of(names, [](auto name) { return name.starts_with("Approximate"); })) {
@@ -234,7 +235,7 @@ Response get_attributes(Call& call) {
         attributes["ApproximateNumberOfMessagesDelayed"] = std::to_string(counts.delayed);
     }
     std::erase_if(attributes, [&](const auto& each) {
-        return !all && std::ranges::count(names, each.first) == 0;
+        return !all && !std::ranges::contains(names, each.first);
     });
     Value output;
     output.add_map("Attributes", attributes);
@@ -297,10 +298,9 @@ Response untag_queue(Call& call) {
 Response purge_queue(Call& call) {
     const std::int64_t now = since_epoch<seconds>().count();
     if (call.cooldown.count() > 0 && now < call.queue->purged_at + call.cooldown.count()) {
-        co_return fail(kPurgeQueueInProgress, "Only one PurgeQueue operation on " +
-                                                  call.queue->name + " is allowed every " +
-                                                  std::to_string(call.cooldown.count()) +
-                                                  " seconds.");
+        co_return fail(kPurgeQueueInProgress,
+                       formatted("Only one PurgeQueue operation on {} is allowed every {} seconds.",
+                                 call.queue->name, call.cooldown.count()));
     }
     QUEEN_CHECK(broker::purge_queue(call.engine, call.tenant, call.queue->name, std::nullopt));
     const auto change = [now](Queue& queue) {

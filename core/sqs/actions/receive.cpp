@@ -28,7 +28,7 @@ constexpr std::string_view kFirstReceive = "ApproximateFirstReceiveTimestamp";
 
 struct Options {
     bool wants(std::string_view name) const {
-        return std::ranges::count(system_names, name) + std::ranges::count(system_names, "All") > 0;
+        return std::ranges::count(system_names, name) + std::ranges::contains(system_names, "All");
     }
 
     std::int64_t max_messages = 1;

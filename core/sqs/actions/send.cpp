@@ -1,3 +1,4 @@
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "model/names.hpp"
 #include "sqs/actions/batch.hpp"
@@ -63,10 +64,10 @@ ApiResult<Outgoing> read_entry(const Value& entry, const Queue& queue, bool batc
 ApiResult<Value> check_message(const Message& message, const Queue& queue, bool batch) {
     if (const auto limit = queue.number("MaximumMessageSize");
         std::cmp_greater(message.size(), limit)) {
-        return fail(kInvalidParameterValue, std::string("One or more parameters ") +
-                                                (batch ? "cannot be validated" : "are invalid") +
-                                                ". Reason: Message must be shorter than " +
-                                                std::to_string(limit) + " bytes.");
+        return fail(
+            kInvalidParameterValue,
+            formatted("One or more parameters {}. Reason: Message must be shorter than {} bytes.",
+                      batch ? "cannot be validated" : "are invalid", limit));
     }
     if (!is_allowed_text(message.body)) {
         return fail(kInvalidMessageContents,
@@ -129,9 +130,10 @@ Task<ApiResult<Results>> send(Call& call, Entries entries) {
         messages.push_back(std::move(out));
     }
     if (entries.batch && bytes > kMaxMessageBytes) {
-        co_return fail(kBatchRequestTooLong,
-                       "Batch requests cannot be longer than 1048576 bytes. You have sent " +
-                           std::to_string(bytes) + " bytes.");
+        co_return fail(
+            kBatchRequestTooLong,
+            formatted("Batch requests cannot be longer than 1048576 bytes. You have sent {} bytes.",
+                      bytes));
     }
 
     Results results;
@@ -145,7 +147,7 @@ Task<ApiResult<Results>> send(Call& call, Entries entries) {
     auto push =
         queue_wide ? push_once(call.engine, queue, request) : broker::push(call.engine, request);
     QUEEN_TRY(const auto pushed, std::move(push));
-    if (std::ranges::count(pushed, Errc::not_found, &broker::PushItemResult::cause) > 0) {
+    if (std::ranges::contains(pushed, Errc::not_found, &broker::PushItemResult::cause)) {
         co_return fail(no_such_queue()); // it was deleted since it was cached
     }
     auto next = pushed.begin();

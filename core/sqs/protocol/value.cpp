@@ -1,5 +1,6 @@
 #include "sqs/protocol/value.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 
 namespace queen::sqs {
@@ -67,8 +68,7 @@ std::optional<std::int64_t> Input::integer(std::string_view name, std::int64_t m
     if (!text || (number && *number >= min && *number <= max)) {
         return number;
     }
-    const auto range =
-        "Must be between " + std::to_string(min) + " and " + std::to_string(max) + ".";
+    const auto range = formatted("Must be between {} and {}.", min, max);
     reject(invalid_value(name, *text, reason.empty() ? range : reason));
     return std::nullopt;
 }

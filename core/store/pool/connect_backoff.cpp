@@ -1,5 +1,6 @@
 #include "store/pool/connect_backoff.hpp"
 
+#include "base/text/formatted.hpp"
 #include "store/loggers.hpp"
 
 #include <algorithm>
@@ -70,9 +71,9 @@ void ConnectBackoff::extend_outage(const std::string& error, SteadyTime now) {
 void ConnectBackoff::statement_succeeded(std::size_t pool_size) {
     if (limit_.active && !std::exchange(limit_.logged, true)) {
         executor_logger().warning(
-            "the database accepts fewer connections than database.sessions; using "
-            "those that are open sessions=" +
-            std::to_string(pool_size) + " error=\"" + limit_.error + "\"");
+            formatted("the database accepts fewer connections than database.sessions; using those "
+                      "that are open sessions={} error=\"{}\"",
+                      pool_size, limit_.error));
     }
 }
 

@@ -104,7 +104,7 @@ private:
         return connection;
     }
     std::size_t count(bool (*matches)(const Connection&)) const {
-        return static_cast<std::size_t>(std::count_if(all_.begin(), all_.end(), matches));
+        return static_cast<std::size_t>(std::ranges::count_if(all_, matches));
     }
 
     std::vector<Connection> all_;

@@ -21,8 +21,7 @@ std::optional<JobQueue::Position> JobQueue::select(std::size_t free) {
     const auto rank = [&](const LaneState& lane) {
         return std::pair(!runs_nothing(lane), lane.last_start);
     };
-    const auto reserved =
-        static_cast<std::size_t>(std::count_if(lanes_.begin(), lanes_.end(), runs_nothing));
+    const auto reserved = static_cast<std::size_t>(std::ranges::count_if(lanes_, runs_nothing));
     std::optional<Position> next;
     const LaneState* best = nullptr;
     for (LaneState& lane : lanes_) {
@@ -117,8 +116,7 @@ SteadyTime JobQueue::first_deadline_after(SteadyTime now) const {
 }
 
 bool JobQueue::empty() const {
-    return std::all_of(lanes_.begin(), lanes_.end(),
-                       [](const LaneState& lane) { return lane.waiting == 0; });
+    return std::ranges::all_of(lanes_, [](const LaneState& lane) { return lane.waiting == 0; });
 }
 
 } // namespace queen::store

@@ -1,6 +1,7 @@
 #include "store/pool/pg_session.hpp"
 
 #include "base/log_throttle.hpp"
+#include "base/text/formatted.hpp"
 #include "store/loggers.hpp"
 #include "store/pool/cancel_request.hpp"
 #include "store/pool/conninfo.hpp"
@@ -143,7 +144,7 @@ Result<void> PgSession::connect() {
     connection_ = nullptr;
     const ConnectionPlan plan = plan_connection(address_->conninfo());
     for (auto it = handles_.begin(); it != handles_.end();) {
-        if (std::ranges::count(plan.conninfos, it->first) == 0) { // the URL has changed
+        if (!std::ranges::contains(plan.conninfos, it->first)) { // the URL has changed
             dispose(std::move(handles_.extract(it++).mapped()));
         } else {
             ++it;
@@ -484,10 +485,9 @@ Result<Rows> PgSession::run(const Statement& statement, const Parameters& parame
     static LogThrottle timeouts(kTimeoutLogInterval);
     if (!rows && rows.error().code == Errc::timeout &&
         timeouts.allow(statement.name, clock_.now())) {
-        store_logger().warning("statement timed out name=" + std::string(statement.name) +
-                               " limit_ms=" + std::to_string(limits_.of(statement.limit).count()) +
-                               " link=" + (open_ ? "kept" : "dropped") + " error=\"" +
-                               rows.error().message + "\"");
+        store_logger().warning(formatted(
+            "statement timed out name={} limit_ms={} link={} error=\"{}\"", statement.name,
+            limits_.of(statement.limit).count(), open_ ? "kept" : "dropped", rows.error().message));
     }
     if (open_ && PQtransactionStatus(connection()) != PQTRANS_IDLE) {
         // No statement of ours leaves a transaction open; the next user must not see it.

@@ -1,5 +1,6 @@
 #include "store/pool/strong_locks.hpp"
 
+#include "base/text/formatted.hpp"
 #include "store/results.hpp"
 
 #include <algorithm>
@@ -39,9 +40,8 @@ Result<void> StrongLocks::run(const std::string& sql, std::chrono::milliseconds 
             return fail(std::move(error));
         }
         if (attempt >= patience_.attempts) {
-            error.message +=
-                "; gave up after " + std::to_string(attempt) +
-                " attempts; blocked by: " + (blockers_.empty() ? "unknown" : blockers_);
+            error.message += formatted("; gave up after {} attempts; blocked by: {}", attempt,
+                                       blockers_.empty() ? "unknown" : blockers_);
             return fail(std::move(error));
         }
         blocked(attempt, blockers_);

@@ -1,5 +1,6 @@
 #include "store/schema/install_plan.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "model/hash.hpp"
 #include "store/schema/sql_script.hpp"
@@ -79,8 +80,7 @@ void add_migration(const SqlFile& file, const Installed& installed,
 } // namespace
 
 std::string mark_statement(std::int64_t version) {
-    return "comment on schema queen is '" + std::string(kSchemaMark) + std::to_string(version) +
-           "'";
+    return formatted("comment on schema queen is '{}{}'", kSchemaMark, version);
 }
 
 FunctionRevision function_revision(std::span<const SqlFile> files) {
@@ -106,9 +106,9 @@ std::vector<InstallStep> plan_installation(std::span<const SqlFile> files, std::
         (ours.number == theirs.number && ours.checksum != theirs.checksum)) {
         // The version changes in the same transaction, so that a broker of an earlier schema can
         // never start and put its own functions back.
-        plan.push_back({"select queen._install_functions(" + std::to_string(ours.number) + ", " +
-                            literal(ours.checksum) + ", " + literal(function_text(files)) + ");\n" +
-                            mark_statement(version),
+        plan.push_back({formatted("select queen._install_functions({}, {}, {});\n{}", ours.number,
+                                  literal(ours.checksum), literal(function_text(files)),
+                                  mark_statement(version)),
                         "sql/functions, revision " + std::to_string(ours.number)});
         if (installed.version < version - 1) { // its brokers have stopped
             plan.back().sql += ";\nselect queen._drop_retired_functions(interval '0')";

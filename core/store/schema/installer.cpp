@@ -1,5 +1,6 @@
 #include "store/schema/installer.hpp"
 
+#include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "store/loggers.hpp"
 #include "store/pool/server_settings.hpp"
@@ -64,9 +65,9 @@ std::optional<std::string> first_value(const Result<Rows>& rows) {
 
 Result<void> fit_server(int version, bool standby) {
     if (version < kOldestServer) {
-        return fail(Errc::unsupported, "PostgreSQL " + std::to_string(version / 10'000) +
-                                           " is too old: Queen broker needs PostgreSQL " +
-                                           std::to_string(kOldestServer / 10'000) + " or newer");
+        return fail(Errc::unsupported,
+                    formatted("PostgreSQL {} is too old: Queen broker needs PostgreSQL {} or newer",
+                              version / 10'000, kOldestServer / 10'000));
     }
     if (standby) {
         return fail(Errc::unavailable, "the database server is a read-only standby: connect to the "
@@ -134,10 +135,9 @@ Result<InstallReport> Installer::run() {
         }
     }
     unlock();
-    store_logger().information("schema ready version=" + std::to_string(options_.version) +
-                               " created=" + (report_.created ? "yes" : "no") +
-                               " statements=" + std::to_string(report_.statements) +
-                               " retries=" + std::to_string(report_.retries));
+    store_logger().information(
+        formatted("schema ready version={} created={} statements={} retries={}", options_.version,
+                  report_.created ? "yes" : "no", report_.statements, report_.retries));
     return report_;
 }
 
@@ -153,10 +153,9 @@ Result<bool> Installer::try_lock() {
         }
     }
     const auto locked =
-        lock_session_.script("begin;\n" + transaction_preamble() +
-                                 "set local idle_in_transaction_session_timeout = 0;\n"
-                                 "select where pg_try_advisory_xact_lock(" +
-                                 std::to_string(kSchemaLock) + ")",
+        lock_session_.script(formatted("begin;\n{}set local idle_in_transaction_session_timeout = "
+                                       "0;\nselect where pg_try_advisory_xact_lock({})",
+                                       transaction_preamble(), kSchemaLock),
                              kLockQueryTime);
     if (!locked) {
         return fail(locked.error());
@@ -191,9 +190,9 @@ Result<void> Installer::lock() {
             return {};
         }
         if (waited >= options_.turn) {
-            return fail(Errc::unavailable, "schema: another installer did not finish within " +
-                                               std::to_string(options_.turn.count()) +
-                                               " ms: " + lock_holder());
+            return fail(Errc::unavailable,
+                        formatted("schema: another installer did not finish within {} ms: {}",
+                                  options_.turn.count(), lock_holder()));
         }
         if (waited >= log_at) {
             store_logger().information("waiting for another schema installer holder=\"" +
@@ -241,17 +240,17 @@ Result<void> Installer::judge(const SchemaState& found) const {
     }
     const std::int64_t version = found.version.value_or(0);
     if (version > options_.version) {
-        return fail(Errc::conflict, "schema \"queen\" is at version " + std::to_string(version) +
-                                        " and this broker supports only versions up to " +
-                                        std::to_string(options_.version) + ": use a newer broker");
+        return fail(Errc::conflict, formatted("schema \"queen\" is at version {} and this broker "
+                                              "supports only versions up to {}: use a newer broker",
+                                              version, options_.version));
     }
     if (!options_.apply && version < options_.version) {
-        return fail(Errc::conflict, "schema \"queen\" is " +
-                                        (version == 0 ? std::string("not installed")
-                                                      : "at version " + std::to_string(version)) +
-                                        ", this broker needs version " +
-                                        std::to_string(options_.version) +
-                                        ", and database.apply_schema is false");
+        return fail(Errc::conflict,
+                    formatted("schema \"queen\" is {}, this broker needs version {}, and "
+                              "database.apply_schema is false",
+                              version == 0 ? std::string("not installed")
+                                           : "at version " + std::to_string(version),
+                              options_.version));
     }
     return {};
 }
@@ -324,15 +323,14 @@ Result<void> Installer::retry(const InstallStep& step) {
         warn_invalid_indexes();
         return {};
     }
-    const std::string sql =
-        (session_.pooled() ? transaction_preamble() : "") +
-        "set local lock_timeout = " + std::to_string(options_.locks.timeout.count()) + ";\n" +
-        step.sql;
+    const std::string sql = formatted("{}set local lock_timeout = {};\n{}",
+                                      session_.pooled() ? transaction_preamble() : "",
+                                      options_.locks.timeout.count(), step.sql);
     return locks_.run(sql, options_.statement_timeout, [&](int attempt, const auto& blockers) {
         ++report_.retries;
-        store_logger().information("schema statement is waiting for a lock statement=\"" +
-                                   step.description + "\" attempt=" + std::to_string(attempt) +
-                                   " blockers=\"" + blockers + "\"");
+        store_logger().information(formatted(
+            "schema statement is waiting for a lock statement=\"{}\" attempt={} blockers=\"{}\"",
+            step.description, attempt, blockers));
     });
 }
 
