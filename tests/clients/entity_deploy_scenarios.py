@@ -2,13 +2,8 @@
 from entity_scenarios import EntityScenario
 from harness.flows import FlowScenario, also
 from harness.programs import DAY, attempt, first, nap, receive, sleep, step, version, wait
-from harness.scenario import PREVIOUS
+from histories.beginnings import ADDED, RENAMED, REPLACED
 from support.waiting import eventually
-
-ADDED = [version([receive("r", "add")], [receive("r", ["add", "remove"])]),
-         receive("next", ["add", "remove"])]
-RENAMED = [version([receive("old", "t")], [receive("new", "t")]), receive("next", "t")]
-REPLACED = [version([receive("r", "old")], [receive("r", "new")])]
 
 
 def send(flow, *topics):
@@ -154,38 +149,6 @@ class Retries(FlowScenario):
             worker = self.app.work()
             self.assertEqual(flow.result(), [["message", [["cancel", 1]]]])
             worker.stop()
-
-
-class ReleasedHistories(FlowScenario):
-    def setUp(self):
-        self.own_app().start()
-
-    def change_workers(self, before, after):
-        """Each job has received a message and saved a step when the workers and the code change."""
-        worker = self.app.work(released=before)
-        flows = self.app.submit_all([[receive("first", "go"), step("s"), *program]
-                                     for program in (ADDED, RENAMED, REPLACED)])
-        for flow, name in zip(flows, ("r", "old", "r")):
-            send(flow, "go")
-            flow.suspended(name)
-        worker.stop()
-        for flow, topics in zip(flows, (["remove", "add"], ["t", "t"], ["old"])):
-            flow.open("deployed")
-            send(flow, *topics)
-        self.app.work(released=after)
-        self.assertEqual([flow.result() for flow in flows], [
-            [["go", 0], "s#1", [["remove", 0]], ["add", 1]],
-            [["go", 0], "s#1", [["t", 0]], ["t", 1]],
-            [["go", 0], "s#1", [["old", 0]]]])
-
-    def test_the_jobs_that_0_6_0_has_begun_go_on(self):
-        self.change_workers("0.6.0", None)
-
-    def test_the_jobs_that_0_7_0_has_begun_go_on(self):
-        self.change_workers("0.7.0", None)
-
-    def test_the_previous_release_finishes_the_jobs_that_this_library_has_begun(self):
-        self.change_workers(None, PREVIOUS)
 
 
 class Readers(EntityScenario):

@@ -460,52 +460,10 @@ class Deploys(Parent):
 
 
 @slow
-class ReleasedHistories(LateParent):
+class RollingDeploy(LateParent):
     def setUp(self) -> None:
         super().setUp()
         self.own_app().start()
-
-    def test_a_late_branch_that_0_5_0_has_saved_as_the_winner_goes_on(self) -> None:
-        old = self.app.work(released="0.5.0")
-        work = [self.late(), step("receipt"), nap(), self.pay("next", step("charge"))]
-        flow = self.submit(first("race", work=work, stop=STOP), receive("unread", "stop", 0))
-        self.complete_late(flow).suspended("nap")
-        old.stop()
-        self.app.work()
-        result = flow.wake().result()
-        self.assertEqual((result[0][0], result[1]), ("work", ["stop", 1]))
-        self.assertEqual(flow.effects(), ["receipt", "charge"])
-
-    def test_other_races_end_as_they_do_with_the_release_that_began_them(self) -> None:
-        for release in ("0.4.0", "0.5.0", "0.6.0", "0.7.0"):
-            self.assertEqual(self.finish_races(release, None), self.finish_races(release, release))
-
-    def finish_races(self, release: str, successor: str | None) -> list[object]:
-        """Returns the results and effects of jobs that change workers at their `nap`."""
-        owned = {"task": "workflow", "shares": True, "options": {"cancelOnTimeout": True}}
-        paid, unpaid = (invoke("card", program=[each], **owned)
-                        for each in (step("charge"), wait("never")))
-        go = [wait("go"), mark("went")]
-        programs = [
-            [first("race", card=[paid, step("receipt")], go=[wait("never")]), nap()],
-            [first("race", card=[paid, nap(), step("receipt")], go=[wait("never")])],
-            [first("race", card=[step("check"), unpaid], go=go), nap(), WALLET],
-            [first("race", card=[unpaid], go=[nap(), *go]), WALLET],
-            [attempt([first("race", card=[unpaid], go=[*go, step("voucher", "declined")])]), nap()],
-            [first("race", go=[*go, nap(), step("apply")], day=[sleep("day", DAY)])]]
-        worker, flows = self.app.work(released=release), self.app.submit_all(programs)
-        for flow in flows:
-            flow.suspended()
-            flow.signal("go", 1)
-            flow.wait("reached", name="nap")
-            flow.suspended()
-        worker.stop()
-        worker = self.app.work(released=successor)
-        for flow in flows:
-            flow.signal("nap")
-        endings = [(flow.result(), flow.effects()) for flow in flows]
-        worker.stop()
-        return endings
 
     def test_the_previous_release_keeps_the_winner_of_a_late_race(self) -> None:
         for ending in ("value", "declined"):

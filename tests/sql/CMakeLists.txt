@@ -173,6 +173,7 @@ broken_sql(timers RC_PARAMS "seed=1 max_success=2000 max_size=80"
 queen_test(upgrade_test LABELS sql TIMEOUT 900
   SOURCES upgrade/schema_5_test.cpp upgrade/schema_6_test.cpp upgrade/schema_7_test.cpp
     upgrade/schema_8_test.cpp upgrade/schema_9_test.cpp upgrade/schema_10_test.cpp
-    upgrade/schema_11_test.cpp upgrade/schema_12_test.cpp upgrade/schema_13_test.cpp upgrade/upgrade_test.cpp
+    upgrade/schema_11_test.cpp upgrade/schema_12_test.cpp upgrade/schema_13_test.cpp upgrade/schema_14_test.cpp
+    upgrade/upgrade_test.cpp
   DEPENDS queen_sql_test_support queen::store queen::model)
 add_dependencies(upgrade_test queend hotlist fairshare timers sqlscan)

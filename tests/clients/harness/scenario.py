@@ -21,9 +21,9 @@ from .proxy import Proxy
 RUN = Path(__file__).parent.parent / "run"
 WORK = Path(os.environ["QUEEN_CLIENTS_WORK"])
 RELEASES = {"0.1.0": "e983ab5a", "0.2.0": "f71ee0b8", "0.3.0": "cdedea84", "0.4.0": "34e89153",
-            "0.5.0": "97094740", "0.6.0": "05fbc96b", "0.7.0": "097c35a1"}
-PREVIOUS = "0.7.0"
-"""The only release whose workers run beside today's. The others only leave jobs behind."""
+            "0.5.0": "97094740", "0.6.0": "05fbc96b", "0.7.0": "097c35a1", "0.8.0": "38cd2b86"}
+PREVIOUS = "0.8.0"
+"""The only release whose workers run beside today's. The others have left jobs in histories/."""
 LANGUAGE = os.environ.get("QUEEN_CLIENTS_LANGUAGE")
 PYTHON_DRIVER = Path(__file__).parent.parent / "drivers/driver.py"
 

@@ -1,24 +1,32 @@
-"""The jobs of the libraries that today's broker does not serve. README.md describes the dump."""
+"""The half-done jobs of every release. README.md describes the dumps."""
 import lzma
 import subprocess
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 from harness.broker import KEY, Broker, shared_broker
 from harness.flows import Application
 from support.psql import psql_command
 
-from .beginnings import begin_failures, begin_fan_out, begin_saga, begin_waits
+from . import beginnings as b
 
 Beginning = Callable[[Application, str], None]
 
-DUMP = Path(__file__).with_name("frozen.sql.xz")
+_SAGAS = [b.begin_waits, b.begin_fan_out, b.begin_failures, b.begin_saga]
 FROZEN: dict[str, list[Beginning]] = {
-    "0.1.0": [begin_waits, begin_fan_out],
-    "0.2.0": [begin_waits, begin_fan_out, begin_failures],
-    "0.3.0": [begin_waits, begin_fan_out, begin_failures, begin_saga],
+    "0.1.0": _SAGAS[:2],
+    "0.2.0": _SAGAS[:3],
+    "0.3.0": _SAGAS,
+    "0.4.0": [*_SAGAS, b.begin_races],
+    "0.5.0": [*_SAGAS, b.begin_races, b.begin_late_winner],
+    "0.6.0": [*_SAGAS, b.begin_races, b.begin_receives],
+    "0.7.0": [*_SAGAS, b.begin_races, b.begin_receives, b.begin_unsaved_failures],
+    "0.8.0": [*_SAGAS, b.begin_races, b.begin_receives],
 }
+DUMPS = {"schema_13.sql.xz": ["0.1.0", "0.2.0", "0.3.0"],
+         "schema_14.sql.xz": ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"]}
 
 # Moves every stored time forward by the dump's age, so that no wait has timed out.
 _REJUVENATE = """
@@ -50,6 +58,9 @@ def broker_with(sql: str) -> Broker:
     return Broker(KEY, beside=host, dbname=name)
 
 
-def thaw() -> Broker:
-    """Starts a broker that upgrades a copy of the dump."""
-    return broker_with(lzma.decompress(DUMP.read_bytes()).decode() + _REJUVENATE)
+@contextmanager
+def thawed(dump: str) -> Iterator[Broker]:
+    """Runs a broker that has upgraded a copy of the dump."""
+    sql = lzma.decompress(Path(__file__).with_name(dump).read_bytes()).decode()
+    with closing(broker_with(sql + _REJUVENATE)) as broker:
+        yield broker

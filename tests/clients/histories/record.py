@@ -1,4 +1,4 @@
-"""Writes frozen.sql.xz. QUEEND must be a broker that serves the libraries in `FROZEN`."""
+"""Writes the last of `DUMPS`. QUEEND must be a broker that serves the libraries of its releases."""
 import itertools
 import lzma
 import re
@@ -8,12 +8,13 @@ from pathlib import Path
 
 from harness.flows import Application
 
-from .frozen import DUMP, FROZEN, broker_with, queue_of
+from .frozen import DUMPS, FROZEN, broker_with, queue_of
 
 
 def main() -> None:
+    name, releases = list(DUMPS.items())[-1]
     broker = broker_with("")
-    for release, language in itertools.product(FROZEN, ("python", "typescript")):
+    for release, language in itertools.product(releases, ("python", "typescript")):
         for begin in FROZEN[release]:
             queue = queue_of(begin, release, language)
             with closing(Application(broker=broker, queue=queue, language=language)) as app:
@@ -23,7 +24,8 @@ def main() -> None:
     dump = subprocess.check_output(
         [Path(broker.psql[0]).with_name("pg_dump"), "--no-owner", broker.conninfo], text=True)
     # Only recent versions of psql know these commands.
-    DUMP.write_bytes(lzma.compress(re.sub(r"(?m)^\\(un)?restrict .*\n", "", dump).encode()))
+    dump = re.sub(r"(?m)^\\(un)?restrict .*\n", "", dump)
+    Path(__file__).with_name(name).write_bytes(lzma.compress(dump.encode()))
 
 
 if __name__ == "__main__":

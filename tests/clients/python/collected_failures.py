@@ -2,6 +2,8 @@
 import unittest
 
 from harness.modules import ModuleScenario
+from histories.beginnings import begin_unsaved_failures
+from histories.frozen import queue_of, thawed
 from support.waiting import eventually
 
 from queen_broker import App, current_job
@@ -25,18 +27,6 @@ WRAPPING = """
         if failed:
             raise RuntimeError("could not reach", failed)
 """
-SAVING_NO_FAILURES = """
-    @app.task(queue=queue, track=True, backoff=(3600, 3600), save_failures=False)
-    def notify(recipients: list[str]) -> None:
-        failed = []
-        for to in recipients:
-            try:
-                current_job().step(to, lambda: send(to))
-            except ConnectionError:
-                failed.append(to)
-        if failed:
-            raise RuntimeError(f"could not reach {failed}")
-"""
 
 
 class WithBroker(ModuleScenario):
@@ -45,9 +35,7 @@ class WithBroker(ModuleScenario):
     def setUp(self) -> None:
         super().setUp()
         self.send = SEND.format(folder=str(self.folder))
-        self.create_queue()
         self.open("bob")
-        self.enqueue("notify", "j", recipients=["ada", "bob", "cy", "dan"])
 
     def wait_for_failure(self, number: int) -> None:
         eventually(lambda: len(self.broker.job(self.queue, "j")["errors"]) == number)
@@ -57,24 +45,24 @@ class WithBroker(ModuleScenario):
             self.open(each)
         self.broker.call(f"{self.job_path('j')}/retry", {})
 
-    def finish_in_two_retries(self) -> None:
+    def finish_in_two_retries(self, *before: str) -> None:
         self.retry_with("cy")
         self.wait_for_failure(2)
         self.retry_with("ada", "dan")
         self.assertEqual(self.finished("j")["state"], "completed")
-        self.assertEqual([each["to"] for each in self.events.wait("sent", 9)],
-                         ["ada", "bob", "cy", "dan", "ada", "cy", "dan", "ada", "dan"])
+        sent = [*before, "ada", "cy", "dan", "ada", "dan"]
+        self.assertEqual([each["to"] for each in self.events.wait("sent", len(sent))], sent)
 
     def test_each_retry_repeats_the_steps_whose_errors_the_task_has_wrapped(self) -> None:
+        self.create_queue()
+        self.enqueue("notify", "j", recipients=["ada", "bob", "cy", "dan"])
         self.work(python=self.send + WRAPPING)
         self.wait_for_failure(1)
-        self.finish_in_two_retries()
+        self.finish_in_two_retries("ada", "bob", "cy", "dan")
 
     def test_a_job_that_was_begun_without_saving_its_failures_finishes(self) -> None:
-        worker = self.work_with_release("0.7.0", python=self.send + SAVING_NO_FAILURES)
-        self.wait_for_failure(1)
-        worker.terminate()
-        self.assertEqual(worker.wait(60), 0)
+        self.broker = self.enterContext(thawed("schema_14.sql.xz"))
+        self.queue = queue_of(begin_unsaved_failures, "0.7.0", "python")
         self.work(python=self.send + WRAPPING)
         self.finish_in_two_retries()
 

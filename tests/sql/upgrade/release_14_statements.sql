@@ -1,4 +1,4 @@
--- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 13 broker, and describes
+-- Pushes, pops, extends and acknowledges in every delivery mode with the calls of a schema 14 broker, and describes
 -- the results. Its plans stay cached in the session, as that broker's prepared statements do.
 CREATE FUNCTION pg_temp.segment(p_queue text, p_partition text, p_hashes text, p_transaction_id text DEFAULT 'a')
 RETURNS queen.segment_v2 LANGUAGE sql AS $$
@@ -9,17 +9,17 @@ $$;
 
 CREATE FUNCTION pg_temp.request(
     p_claim queen.granted, p_lease text, p_kind text, p_name text, p_waits queen.step_wait[])
-RETURNS queen.step_request LANGUAGE sql AS $$
+RETURNS queen.step_request_v2 LANGUAGE sql AS $$
     SELECT ROW(p_claim.partition_id, 0, p_lease, p_kind, p_name, NULL, '1', false, 1, NULL, NULL, false, NULL, p_waits,
-               gen_random_uuid(), '')::queen.step_request
+               gen_random_uuid(), '', NULL, NULL, false)::queen.step_request_v2
 $$;
 
 -- Claims the jobs of one key. The lease has the name of the key.
 CREATE FUNCTION pg_temp.claim(p_key text, p_queue text DEFAULT 'keys') RETURNS queen.granted LANGUAGE sql AS $$
-    SELECT (result).claims[1] FROM queen.log_consume_v4(
+    SELECT (result).claims[1] FROM queen.log_consume_v5(
         '{}', ARRAY[ROW('00000000-0000-0000-0000-000000000001', '__QUEUE_MODE__', p_key, 3, 1, 1000, 0, false, 'all',
-                        '', NULL, false, 1, 1)::queen.pop],
-        ARRAY[ROW(p_queue, p_key)::queen.candidate], NULL, false, '', true)
+                        '', NULL, false, 1, 1, 0)::queen.pop_v2],
+        ARRAY[ROW(p_queue, p_key)::queen.candidate], NULL, false, '', true, false)
     LIMIT 1
 $$;
 
@@ -40,7 +40,7 @@ BEGIN
     v_said := v_gold.messages::text
               || ARRAY(SELECT coalesce((pg_temp.claim(k)).messages, 0)::text FROM unnest('{a,b}'::text[]) k);
     PERFORM queen.log_throttle_v1(c_tenant, v_gold.partition_id, '__QUEUE_MODE__', 'gold', 3600000, false);
-    v_said := v_said || ARRAY(SELECT w.status FROM queen.write_steps_v2(c_tenant, ARRAY[
+    v_said := v_said || ARRAY(SELECT w.status FROM queen.write_steps_v3(c_tenant, ARRAY[
         pg_temp.request(v_gold, 'gold', 'failure', 'card', '{}'),
         pg_temp.request(v_gold, 'gold', 'suspend', '',
                         ARRAY[ROW('go', 'wait', NULL, '{go}', 3600000, NULL)::queen.step_wait])]) w);
@@ -65,10 +65,10 @@ BEGIN
     PERFORM queen.configure_queue_v1('family', '{"ordering": "none"}');
     PERFORM queen.log_append_v3(ARRAY[pg_temp.segment('family', 'parent', md5('a'))], true, '100ms');
     v_parent := pg_temp.claim('parent', 'family');
-    v_said := ARRAY(SELECT concat_ws(' ', c.status, c.created) FROM queen.create_children_v2(
+    v_said := ARRAY(SELECT concat_ws(' ', c.status, c.created) FROM queen.create_children_v3(
         c_tenant, pg_temp.request(v_parent, 'parent', 'cancel_on_timeout', 'charge', '{}'), gen_random_uuid(), 0, true,
         ARRAY[pg_temp.segment('family', 'child', md5('$once:1'), '$once:1')], '{}', '{family}', '{child}') c);
-    v_said := v_said || ARRAY(SELECT w.status FROM queen.write_steps_v2(c_tenant, ARRAY[
+    v_said := v_said || ARRAY(SELECT w.status FROM queen.write_steps_v3(c_tenant, ARRAY[
         pg_temp.request(v_parent, 'parent', 'suspend', '',
                         ARRAY[ROW('charge', 'join', NULL, '{}', NULL, NULL)::queen.step_wait])]) w);
     v_child := pg_temp.claim('child', 'family');
@@ -116,11 +116,11 @@ BEGIN
     PERFORM queen.configure_queue_v1('owners', '{"ordering": "none"}');
     PERFORM queen.log_append_v3(ARRAY[pg_temp.segment('owners', 'owner', md5('a'))], true, '100ms');
     v_parent := pg_temp.claim('owner', 'owners');
-    PERFORM queen.create_children_v2(
+    PERFORM queen.create_children_v3(
         c_tenant, pg_temp.request(v_parent, 'owner', 'owned', 'charge', '{}'), gen_random_uuid(), 0, true,
         ARRAY[pg_temp.segment('owners', 'owned', md5('a'))], '{}', '{owners}', '{owned}');
     v_child := pg_temp.claim('owned', 'owners');
-    v_said := ARRAY(SELECT w.status FROM queen.write_steps_v2(c_tenant, ARRAY[
+    v_said := ARRAY(SELECT w.status FROM queen.write_steps_v3(c_tenant, ARRAY[
         pg_temp.request(v_parent, 'owner', 'abandoned', 'charge', '{}'),
         pg_temp.request(v_parent, 'owner', 'release', 'wallet', '{}')]) w);
     PERFORM pg_temp.dead_letter(v_child, 'owned'), pg_temp.dead_letter(v_parent, 'owner');
@@ -149,6 +149,8 @@ BEGIN
         ARRAY[ROW(c_tenant, 'campaign', 'audit', '', 1, 0, 0, 0, 0, 0, 0, 0)::queen.task_counts]);
     PERFORM queen.note_events_v2(ARRAY[ROW(c_tenant, 'campaign', 'source_error', '')::queen.queue_event], '{broken}');
     PERFORM queen.check_progress_v2();
+    PERFORM queen.stop_split_v1('arm', 'route', c_tenant, 'campaign', 'it is slow', false);
+    v_said := v_said || queen.lift_stop_v1('arm')::text;
     RETURN v_said || queen.is_encrypted_v1(c_tenant, 'answers')::text
                   || (queen.schedules_after_v1(c_tenant, 'digests', 9, NULL, 1, '', '') #>> '{schedules,0,timerKey}');
 END $$;
@@ -175,13 +177,13 @@ BEGIN
                    false)::queen.output_write
         FROM unnest('{talk,talk,talk,other}'::text[], '{1,1,2,3}'::bigint[], '{f,f,t,f}'::boolean[])
              w (lease, seq, is_log))) o);
-    PERFORM queen.write_steps_v2(c_tenant, ARRAY[pg_temp.request(v_job, 'talk', 'step', 'greet', '{}')]);
+    PERFORM queen.write_steps_v3(c_tenant, ARRAY[pg_temp.request(v_job, 'talk', 'step', 'greet', '{}')]);
     v_said := v_said || ARRAY(SELECT o::text FROM queen.job_output_v1(c_tenant, 'talks', 'talk', NULL) o)
                      || ARRAY(SELECT encode(p.stored, 'escape')
                               FROM queen.job_v2(c_tenant, 'talks', 'talk') j,
                                    queen.job_payload_v1(c_tenant, 'talks', j.job) p)
                      || queen.is_partition_encrypted_v1(c_tenant, v_job.partition_id)::text;
-    v_said := v_said || ARRAY(SELECT w.status FROM queen.write_steps_v2(
+    v_said := v_said || ARRAY(SELECT w.status FROM queen.write_steps_v3(
         c_tenant, ARRAY[pg_temp.request(v_job, 'talk', 'continue', '', '{}')]) w);
     RETURN v_said || pg_temp.output('talks', 'talk', false) || pg_temp.output('talks', 'talk', true)
                   || ARRAY(SELECT 'run ' || (j.job ->> 'run') FROM queen.job_v2(c_tenant, 'talks', 'talk') j);
@@ -195,7 +197,7 @@ CREATE FUNCTION pg_temp.tell(p_job text, p_message_id text) RETURNS text LANGUAG
             false, 'cart', NULL)::queen.timer_operation_v2, 'add', p_message_id, '1', false) s
 $$;
 
--- Sends new and repeated messages to a new entity, and to those of release_13.sql.
+-- Sends new and repeated messages to a new entity, and to those of release_14.sql.
 CREATE FUNCTION pg_temp.entities() RETURNS text[] LANGUAGE plpgsql AS $$
 DECLARE
     c_tenant CONSTANT uuid := '00000000-0000-0000-0000-000000000001';
@@ -266,8 +268,8 @@ DECLARE
     c_group  CONSTANT text := '__QUEUE_MODE__';
     v_said   text[];
     v_queue  text;
-    v_pop    queen.pop;
-    v_write  queen.step_request;
+    v_pop    queen.pop_v2;
+    v_write  queen.step_request_v2;
     v_claim  queen.granted;
     v_ack    queen.ack_v2;
 BEGIN
@@ -277,19 +279,19 @@ BEGIN
     FOREACH v_queue IN ARRAY '{log,fifo,tasks}'::text[] LOOP
         v_said := v_said || (queen.log_append_v3(
             ARRAY[pg_temp.segment(v_queue, 'new', md5('a') || md5('b') || md5('c'))], true, '100ms'))[1].status;
-        v_pop := ROW(c_tenant, c_group, v_queue, 3, 1, 1000, 0, false, 'all', '', NULL, false, 1, 1);
+        v_pop := ROW(c_tenant, c_group, v_queue, 3, 1, 1000, 0, false, 'all', '', NULL, false, 1, 1, 0);
         SELECT ((result).claims[1]).* INTO v_claim
-        FROM queen.log_consume_v4('{}', ARRAY[v_pop], ARRAY[ROW(v_queue, 'new')::queen.candidate], NULL, false, '',
-                                  v_queue = 'tasks');
+        FROM queen.log_consume_v5('{}', ARRAY[v_pop], ARRAY[ROW(v_queue, 'new')::queen.candidate], NULL, false, '',
+                                  v_queue = 'tasks', false);
         v_said := v_said || concat_ws(' ', v_claim.kind, v_claim.batch_start, v_claim.batch_end, v_claim.attempt,
                                       (v_claim.jobs[1]).id)
             || (SELECT renewed::text
                 FROM queen.log_renew_leases_v2(ARRAY[ROW(c_tenant, v_queue, 99)::queen.lease_extension], true));
         v_write := pg_temp.request(v_claim, v_queue, 'step', 'a', '{}');
         v_said := v_said || ARRAY(SELECT concat_ws(' ', w.status, (w.records[1]).kind, (w.records[1]).value)
-                                  FROM queen.write_steps_v2(c_tenant, ARRAY[v_write, v_write]) w);
+                                  FROM queen.write_steps_v3(c_tenant, ARRAY[v_write, v_write]) w);
         v_said := v_said || ARRAY(SELECT concat_ws(' ', s.name, s.kind, s.value)
-                                  FROM queen.job_steps_v3(c_tenant, v_queue, 'new', NULL) j, unnest(j.records) s);
+                                  FROM queen.job_steps_v4(c_tenant, v_queue, 'new', NULL) j, unnest(j.records) s);
         v_ack := ROW(1, c_tenant, v_claim.partition_id, c_group, v_queue, decode(md5('a'), 'hex'), NULL, 'completed', '',
                      NULL, NULL, false, false, NULL, NULL, NULL);
         v_said := v_said || (SELECT concat_ws(' ', completed, released, error, outcomes)
