@@ -75,6 +75,8 @@ export interface EmbeddedWorker {
   setConcurrency(concurrency: number, queue?: string): void;
   /** Lets the running jobs finish within the grace period. It never rejects. */
   stop(): Promise<void>;
+  /** Calls `stop` at the end of a block with `await using`. */
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
 type Handle<Args, Result = unknown> = (args: Args, job: RunningJob) => Result | PromiseLike<Result>;
@@ -308,16 +310,18 @@ export class App<Track extends boolean = false> {
     const worker = this.#worker(options);
     const running = worker.run(stop.signal);
     const ended = running.catch((error: unknown) => this.#parts.log.error(`the worker has failed: ${report(error)}`));
+    const end = () => {
+      stop.abort();
+      return ended;
+    };
     return {
       get healthy() {
         return worker.healthy;
       },
       setConcurrency: (concurrency, queue) => worker.setConcurrency(concurrency, queue),
       done: ended.then(() => running),
-      stop() {
-        stop.abort();
-        return ended;
-      },
+      stop: end,
+      [Symbol.asyncDispose]: end,
     };
   }
 

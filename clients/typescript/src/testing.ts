@@ -202,6 +202,11 @@ class Capture {
     this.#restore();
   }
 
+  /** Calls `restore` at the end of a block with `using`. */
+  [Symbol.dispose](): void {
+    this.restore();
+  }
+
   #queue(name: string): CapturedQueue {
     return new CapturedQueue(name, {
       enqueued: this.enqueued,

@@ -24,6 +24,23 @@ export default function () {
     );
   });
 
+  it('ends with the block of its `using`, as a worker does', async (t) => {
+    const app = createApp(t);
+    const task = app.task('seven', { queue: crypto.randomUUID(), track: true }, () => 7);
+    {
+      using jobs = capture(app);
+      await task.enqueue();
+      assert.equal(jobs.enqueued.length, 1);
+    }
+    let ended;
+    {
+      await using worker = (ended = app.start());
+      assert.equal(await (await task.enqueue()).result(), 7);
+      assert.ok(worker.healthy);
+    }
+    assert.equal(await Promise.race([ended.done, setImmediate('running')]), undefined);
+  });
+
   it('records jobs without a request, also with a connection', async (t) => {
     const proxy = await createProxy(t);
     const app = createApp(t, {}, proxy.url);
