@@ -28,7 +28,8 @@ add_test(NAME project.scripts_install_what_is_missing
 # What ./run builds has to be there without the tests.
 add_test(NAME project.run_knows_its_targets
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_targets_test.sh" "${PROJECT_SOURCE_DIR}" "${CMAKE_CURRENT_BINARY_DIR}/without_tests")
-set_tests_properties(project.tree_is_formatted project.format_sees_a_fault project.tidy_sees_a_fault
+add_test(NAME project.option_tables_are_current COMMAND "${PROJECT_SOURCE_DIR}/tools/update-options" --check)
+set_tests_properties(project.tree_is_formatted project.format_sees_a_fault project.tidy_sees_a_fault project.option_tables_are_current
   project.scripts_install_what_is_missing project.run_knows_its_targets PROPERTIES LABELS project)
 
 add_test(NAME project.broken_copies_follow_the_code COMMAND "${CMAKE_COMMAND}" -P "${QUEEN_BROKEN_COPY_CHECKS}")
@@ -36,7 +37,7 @@ set_tests_properties(project.broken_copies_follow_the_code PROPERTIES LABELS pro
 
 add_test(NAME project.python_types
   COMMAND /usr/bin/python3 -m mypy --config-file tests/project/mypy.ini --cache-dir "${CMAKE_CURRENT_BINARY_DIR}/mypy"
-          .ci/first-failures tools tools/check-skips tools/lint tools/update-reference tools/version tests/docs/generated_test.py
+          .ci/first-failures tools tools/check-skips tools/lint tools/update-options tools/update-reference tools/version tests/docs/generated_test.py
           tests/support tests/project/lint_test.py tools/reference/python
           tests/project/stale_test.py tests/docs/site_test.py
           tests/clients/harness/forking.py tests/clients/harness/fork_server.py

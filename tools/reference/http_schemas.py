@@ -8,7 +8,8 @@ Json = dict[str, Any]
 
 COMBINATIONS = {"allOf": " and ", "oneOf": " or ", "anyOf": " or "}
 # Every other keyword is printed with its value, so a new one is not lost.
-STRUCTURE = {"$ref", "type", "description", "properties", "required", "items", *COMBINATIONS}
+STRUCTURE = {"$ref", "type", "description", "properties", "required", "items", "x-console",
+             *COMBINATIONS}
 LABELS = {
     "additionalProperties": "Other fields", "const": "Always", "default": "Default",
     "enum": "One of", "format": "Format", "pattern": "Pattern",

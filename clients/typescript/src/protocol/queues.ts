@@ -4,6 +4,7 @@ import type { Duration } from '../base/durations.js';
 import { checkInteger, describe, hasStatus, QueenError } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import type { Checked, Table } from '../base/options.js';
+import { BROKER_OPTIONS } from './broker-options.js';
 import { objectWith } from './http/shapes.js';
 import type { RequestOptions, Transport } from './http/transport.js';
 
@@ -218,57 +219,8 @@ export function queuePath(queue: string): string {
 
 const LIMIT: Table<Limit> = { running: 'number', rate: 'string', burst: 'number', window: 'string' };
 
-/** The library's own, and then the broker's. A test compares those with the broker's list. */
-export const QUEUE = {
-  concurrency: 'number',
-  limit: LIMIT,
-  limitPerKey: LIMIT,
-
-  ackMode: 'string',
-  completedRetentionSeconds: 'seconds',
-  deadLetterQueue: 'boolean',
-  deadLetterRetentionSeconds: 'seconds',
-  dedupWindowSeconds: 'seconds',
-  delayedProcessing: 'seconds',
-  dlqAfterMaxRetries: 'boolean',
-  encryptionEnabled: 'boolean',
-  jobRetentionSeconds: 'seconds',
-  keyed: 'boolean',
-  leaseTime: 'seconds',
-  lossExpected: 'boolean',
-  maxDeliveries: 'number',
-  maxInFlight: 'number',
-  maxPending: 'number',
-  maxQueueSize: 'number',
-  maxRunning: 'number',
-  maxSize: 'number',
-  maxWaitTimeSeconds: 'seconds',
-  minPopWaitTime: 'ms',
-  namespace: 'string',
-  ordering: 'string',
-  partitionRate: 'string',
-  partitionRateBurst: 'number',
-  partitionRateWindow: 'string',
-  priority: 'number',
-  rate: 'string',
-  rateBurst: 'number',
-  rateWindow: 'string',
-  redriveQueue: 'string',
-  retentionEnabled: 'boolean',
-  retentionSeconds: 'seconds',
-  retentionSinkHold: 'string',
-  retentionSinkHoldMaxSeconds: 'seconds',
-  retryBackoff: 'number',
-  retryDelay: 'ms',
-  retryDelayMax: 'ms',
-  retryLimit: 'number',
-  task: 'string',
-  toleratedWaitSeconds: 'seconds',
-  alertAfterSeconds: 'seconds',
-  ttl: 'seconds',
-  weights: 'object',
-  windowBuffer: 'seconds',
-} as const;
+/** The library's own options, and the broker's. */
+export const QUEUE = { concurrency: 'number', limit: LIMIT, limitPerKey: LIMIT, ...BROKER_OPTIONS } as const;
 
 export class Queues {
   readonly #transport: Transport;

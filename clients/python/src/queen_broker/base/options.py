@@ -14,6 +14,7 @@ from difflib import get_close_matches
 from functools import wraps
 from typing import Any, TypeVar
 
+from .broker_options import BROKER_OPTIONS
 from .durations import Duration, seconds
 
 log = logging.getLogger(__name__)
@@ -63,25 +64,9 @@ _ADVICE = {
 _WIDER: dict[type, tuple[type, ...]] = {
     int: (int, numbers.Integral), float: (float, int, numbers.Number), tuple: (tuple, list)}
 
-_IN_MILLISECONDS = ("min_pop_wait_time", "retry_delay", "retry_delay_max")
-QUEUE_OPTIONS: dict[str, Any] = {
-    **dict.fromkeys((
-        *_IN_MILLISECONDS, "alert_after_seconds", "completed_retention_seconds",
-        "dead_letter_retention_seconds",
-        "dedup_window_seconds", "delayed_processing", "job_retention_seconds", "lease_time",
-        "max_wait_time_seconds", "retention_seconds", "retention_sink_hold_max_seconds",
-        "tolerated_wait_seconds", "ttl", "window_buffer"), Duration),
-    **dict.fromkeys((
-        "max_deliveries", "max_in_flight", "max_pending", "max_queue_size", "max_running",
-        "max_size", "partition_rate_burst", "priority", "rate_burst", "retry_backoff",
-        "retry_limit"), float),
-    **dict.fromkeys((
-        "dead_letter_queue", "dlq_after_max_retries", "encryption_enabled", "keyed",
-        "loss_expected", "retention_enabled"), bool),
-    **dict.fromkeys((
-        "ack_mode", "namespace", "ordering", "partition_rate", "partition_rate_window", "rate",
-        "rate_window", "redrive_queue", "retention_sink_hold", "task"), str),
-}
+_TYPES: dict[str, Any] = {
+    "seconds": Duration, "ms": Duration, "number": float, "boolean": bool, "string": str}
+QUEUE_OPTIONS = {name: _TYPES[kind] for name, kind in BROKER_OPTIONS.items() if name != "weights"}
 """The broker's, apart from those that `App.queue` has as parameters."""
 
 
@@ -158,8 +143,9 @@ def to_queue_options(queue: str, given: Mapping[str, Any]) -> dict[str, Any]:
         if value is not None:
             options.check({name: value})
         is_text = isinstance(value, str) and QUEUE_OPTIONS.get(name) is Duration
-        if name in _IN_MILLISECONDS or is_text or isinstance(value, timedelta):
-            value = round(seconds(key, value) * (1000 if name in _IN_MILLISECONDS else 1))
+        in_ms = BROKER_OPTIONS[name] == "ms"
+        if in_ms or is_text or isinstance(value, timedelta):
+            value = round(seconds(key, value) * (1000 if in_ms else 1))
         converted[re.sub("_(.)", lambda match: match[1].upper(), key)] = value
     if isinstance(lease := converted.get("leaseTime"), int) and lease > 3600:
         log.warning("leaseTime is %d seconds; a crashed worker's jobs return only then", lease)
