@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 
 namespace queen::project {
@@ -26,6 +27,13 @@ const std::map<std::string, std::set<std::string>> kArrows{
     {"http", {"base", "model", "settings", "broker", "auth", "metrics"}},
     {"sqs", {"base", "model", "settings", "broker", "auth", "http"}},
 };
+
+/// A path may include its own layer and earlier ones. The longest prefix decides its layer.
+const std::vector<std::string> kLayers{
+    "sdk/",   "core/",    "plugins/",       "compare/simulator/", "cli/",  "harness/",
+    "bench/", "compare/", "bench/main.cpp", "examples/",          "tests/"};
+const std::vector<std::string> kIncludePath{
+    "", "core/", "sdk/include/", "sdk/conformance/", "plugins/", "bench/", "compare/", "tests/"};
 
 /// Compiled into several of our plugins, seeing no more than they do. No plugin itself.
 const std::string kSharedByPlugins = "shared";
@@ -71,6 +79,31 @@ std::set<std::string> plugin_names(const Tree& tree) {
     return names;
 }
 
+std::optional<std::size_t> layer_of(const std::string& path) {
+    std::optional<std::size_t> found;
+    for (std::size_t i = 0; i < kLayers.size(); ++i) {
+        if (path.starts_with(kLayers[i]) &&
+            (!found || kLayers[i].size() > kLayers[*found].size())) {
+            found = i;
+        }
+    }
+    return found;
+}
+
+/// The file of the tree that `path` includes as `target`, or "" for a library's.
+std::string included_file(const Tree& tree, const std::string& path, const std::string& target) {
+    const std::string beside = path.substr(0, path.rfind('/') + 1) + target;
+    if (tree.contains(beside)) {
+        return beside;
+    }
+    for (const std::string& folder : kIncludePath) {
+        if (tree.contains(folder + target)) {
+            return folder + target;
+        }
+    }
+    return "";
+}
+
 /// Everything in `path` that matches, unless `exempt` says otherwise.
 void find_all(const Tree& tree, const std::string& path, const std::string& code,
               const std::string& pattern, const std::string& complaint, Findings& findings) {
@@ -81,13 +114,31 @@ void find_all(const Tree& tree, const std::string& path, const std::string& code
 
 } // namespace
 
+Findings layers(const Tree& tree) {
+    Findings findings;
+    for (const std::string& path : files(tree, "", kSources)) {
+        const auto layer = layer_of(path);
+        if (!layer) {
+            findings.push_back(path + ":1: its folder has no place among the layers yet");
+            continue;
+        }
+        for (const Include& include : includes(tree.at(path))) {
+            const std::string file = included_file(tree, path, include.target);
+            if (layer_of(file) > layer) {
+                findings.push_back(place(tree, path, include.at) + kLayers[*layer] +
+                                   " may not include " + file);
+            }
+        }
+    }
+    return findings;
+}
+
 Findings include_arrows(const Tree& tree) {
     Findings findings;
     for (const std::string& path : files(tree, "core", kSources)) {
         const std::string folder = second_folder(path);
-        const bool is_public = folder == "include";
         const auto allowed = kArrows.find(folder);
-        if (!is_public && folder != "app" && allowed == kArrows.end()) {
+        if (folder != "app" && allowed == kArrows.end()) {
             findings.push_back(path + ":1: folder core/" + folder +
                                " has no place in the order of dependencies yet");
             continue;
@@ -100,8 +151,7 @@ Findings include_arrows(const Tree& tree) {
                     continue;
                 }
             }
-            if (is_public || target == "plugins" ||
-                (target != folder && !allowed->second.contains(target))) {
+            if (target == "plugins" || (target != folder && !allowed->second.contains(target))) {
                 findings.push_back(place(tree, path, include.at) + "core/" + folder +
                                    " may not include " + include.target);
             }
@@ -218,9 +268,14 @@ Findings readmes(const Tree& tree) {
     std::set<std::string> folders;
     for (const char* parent : {"core", "plugins"}) {
         for (const std::string& path : files(tree, parent, kSources)) {
-            if (std::count(path.begin(), path.end(), '/') > 1 && second_folder(path) != "include") {
+            if (std::count(path.begin(), path.end(), '/') > 1) {
                 folders.insert(std::string(parent) + "/" + second_folder(path));
             }
+        }
+    }
+    for (const auto& [path, text] : tree) {
+        if (path.contains('/') && !path.starts_with('.')) {
+            folders.insert(first_folder(path));
         }
     }
     Findings findings;
@@ -229,7 +284,7 @@ Findings readmes(const Tree& tree) {
         if (readme == tree.end() || readme->second.find_first_not_of(" \n") == std::string::npos) {
             findings.push_back(folder +
                                "/README.md:1: is missing; state the purpose and boundaries");
-        } else if (line_of(readme->second, readme->second.size()) > kPage) {
+        } else if (folder.contains('/') && line_of(readme->second, readme->second.size()) > kPage) {
             findings.push_back(readme->first + ":1: is longer than a page of " +
                                std::to_string(kPage) + " lines");
         }

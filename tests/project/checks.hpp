@@ -10,8 +10,9 @@ namespace queen::project {
 
 using Findings = std::vector<std::string>;
 
-/// Folders of core include only those below them; nothing includes a plugin; public headers include
-/// public headers alone.
+/// No top-level folder includes one above it. docs/internals/architecture.md shows their order.
+Findings layers(const Tree& tree);
+/// Folders of core include only those below them, and none includes a plugin.
 Findings include_arrows(const Tree& tree);
 /// The folders of core/broker do not include each other in a cycle.
 Findings broker_has_no_cycle(const Tree& tree);
@@ -22,7 +23,8 @@ Findings plugins_stand_alone(const Tree& tree);
 /// No source of core but the settings' defaults names a plugin's file, or the name of one when that
 /// means nothing else.
 Findings core_names_no_plugin(const Tree& tree);
-/// Each folder of core and each plugin that has sources has a README.md of at most a page.
+/// Each top-level folder, and each folder of core and each plugin that has sources, has a
+/// README.md. The last two kinds have at most a page.
 Findings readmes(const Tree& tree);
 /// No source, script or SQL file is longer than 600 lines, unless the README of its folder names it
 /// and says why.

@@ -42,12 +42,18 @@ TEST(ProjectChecks, AFolderWithoutAPlaceInTheOrderIsFound) {
     EXPECT_THAT(include_arrows({{"core/novel/a.cpp", ""}}), ElementsAre(HasSubstr("core/novel")));
 }
 
-TEST(ProjectChecks, APublicHeaderThatNeedsTheCoreIsFound) {
-    EXPECT_THAT(include_arrows({{"sdk/include/queen/plugin/a.h", "#include <stdint.h>\n"}}),
-                IsEmpty());
-    EXPECT_THAT(
-        include_arrows({{"sdk/include/queen/plugin/a.hpp", "#include \"base/result.hpp\"\n"}}),
-        ElementsAre(HasSubstr("may not include base/result.hpp")));
+TEST(ProjectChecks, AFolderThatIncludesAHigherOneIsFound) {
+    const Tree tree{{"sdk/include/queen/plugin/a.hpp", "#include \"base/result.hpp\"\n"},
+                    {"core/base/result.hpp", "#include <queen/plugin/a.hpp>\n#include <map>\n"},
+                    {"cli/a.hpp", "#include \"simulator/a.hpp\"\n#include \"ab/a.hpp\"\n"},
+                    {"compare/simulator/a.hpp", "#include \"cli/a.hpp\"\n"},
+                    {"compare/ab/a.hpp", "#include \"cli/a.hpp\"\n"},
+                    {"bench/main.cpp", "#include \"ab/a.hpp\"\n"},
+                    {"novel/a.cpp", ""}};
+    EXPECT_THAT(layers(tree), ElementsAre("cli/a.hpp:2: cli/ may not include compare/ab/a.hpp",
+                                          HasSubstr("compare/simulator/ may not include cli/a.hpp"),
+                                          HasSubstr("novel/a.cpp:1: its folder has no place"),
+                                          HasSubstr("sdk/ may not include core/base/result.hpp")));
 }
 
 TEST(ProjectChecks, NotEvenTheProgramIncludesAPlugin) {
@@ -98,14 +104,18 @@ TEST(ProjectChecks, AStructuredBindingThatAwaitsIsFound) {
 }
 
 TEST(ProjectChecks, AFolderWithoutAReadmeIsFound) {
-    EXPECT_THAT(readmes({{"core/base/a.cpp", ""}, {"core/base/README.md", "# base\n"}}), IsEmpty());
+    const auto with_readme = [](const std::string& text) {
+        return readmes({{"core/README.md", "# core\n"},
+                        {"core/base/a.cpp", ""},
+                        {"core/base/README.md", text}});
+    };
+    EXPECT_THAT(with_readme("# base\n"), IsEmpty());
+    EXPECT_THAT(with_readme(" \n"), ElementsAre(HasSubstr("is missing")));
+    EXPECT_THAT(with_readme(std::string(90, '\n') + "text"),
+                ElementsAre(HasSubstr("longer than a page")));
     EXPECT_THAT(readmes({{"core/base/a.cpp", ""}, {"plugins/ring/a.cpp", ""}}),
-                ElementsAre(HasSubstr("core/base/README.md"), HasSubstr("plugins/ring/README.md")));
-    EXPECT_THAT(readmes({{"core/base/a.cpp", ""}, {"core/base/README.md", " \n"}}),
-                ElementsAre(HasSubstr("is missing")));
-    EXPECT_THAT(
-        readmes({{"core/base/a.cpp", ""}, {"core/base/README.md", std::string(90, '\n') + "text"}}),
-        ElementsAre(HasSubstr("longer than a page")));
+                ElementsAre(HasSubstr("core/README.md"), HasSubstr("core/base/README.md"),
+                            HasSubstr("plugins/README.md"), HasSubstr("plugins/ring/README.md")));
 }
 
 TEST(ProjectChecks, AFileThatGrewTooLongIsFoundUnlessItsReadmeExplains) {

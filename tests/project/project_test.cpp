@@ -22,6 +22,7 @@ TEST_F(ProjectTest, TheTreeIsReadWhole) {
 }
 
 TEST_F(ProjectTest, DependenciesPointDownwards) {
+    EXPECT_THAT(layers(tree_), IsEmpty());
     EXPECT_THAT(include_arrows(tree_), IsEmpty());
     EXPECT_THAT(broker_has_no_cycle(tree_), IsEmpty());
 }
