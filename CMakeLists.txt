@@ -1,6 +1,6 @@
 # Queen broker: options, presets and subdirectories. Nothing is compiled here.
 cmake_minimum_required(VERSION 4.4)
-project(queen VERSION 0.8.0 LANGUAGES C CXX)
+project(queen VERSION 0.9.0 LANGUAGES C CXX)
 
 option(QUEEN_BUILD_TESTS "Build the test programs" ON)
 option(QUEEN_BUILD_MUTATIONS "Build the mutation checks, which run tests against deliberately broken code" OFF)

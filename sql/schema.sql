@@ -379,23 +379,6 @@ CREATE TYPE planned_run AS (
     run log_runs
 );
 
-CREATE TYPE pop AS (
-    tenant uuid,
-    consumer_group text,
-    lease text,
-    messages integer,
-    partitions integer,                         -- 0 or null for any number
-    bytes bigint,                               -- uncompressed
-    lease_seconds integer,                      -- 0 for the queue's
-    auto_ack boolean,
-    subscription_mode text,
-    subscription_from text,
-    conflate boolean,
-    skip_window boolean,                        -- the broker has already waited for windowBuffer
-    first_candidate integer,                    -- positions among the candidates of the statement
-    last_candidate integer
-);
-
 CREATE TYPE pop_limits AS (
     pop integer,
     registered boolean,                         -- the group, with the queue
@@ -619,23 +602,6 @@ CREATE TYPE state_change AS (
     window_end bigint
 );
 
-CREATE TYPE step_record AS (
-    name text,
-    kind text,
-    parent text,
-    seq integer,
-    value bytea,
-    encrypted boolean,
-    bytes integer,
-    started_at timestamp with time zone,
-    at timestamp with time zone,
-    attempts integer,
-    signal text,
-    signals text[],
-    deadline timestamp with time zone,
-    remaining_ms bigint
-);
-
 CREATE TYPE step_record_v2 AS (
     name text,
     kind text,
@@ -654,25 +620,6 @@ CREATE TYPE step_record_v2 AS (
     types text,
     owned boolean,
     requires_all boolean
-);
-
-CREATE TYPE step_request AS (
-    partition_id uuid,
-    "offset" bigint,
-    lease text,
-    kind text,                                  -- functions/steps/write.sql lists them
-    name text,
-    parent text,
-    value bytea,                                -- to suspend, the payload of the job's message as it is stored
-    encrypted boolean,
-    bytes integer,
-    duration_ms bigint,
-    attempts integer,
-    renews boolean,
-    wait_ms bigint,
-    waits step_wait[],
-    message_id uuid,                            -- to suspend, like the next field
-    producer text
 );
 
 CREATE TYPE step_request_v2 AS (
@@ -990,15 +937,6 @@ CREATE TABLE experiment_counts (
     FOREIGN KEY (experiment) REFERENCES experiments(id) ON DELETE CASCADE,
     PRIMARY KEY (experiment, pair, batch, n)
 ) WITH (vacuum_truncate=false);
-
-CREATE TABLE experiment_gains (
-    subject bytea NOT NULL,                     -- a hash of the route and the group
-    process uuid NOT NULL,
-    gain bigint NOT NULL,                       -- in millionths
-    at timestamp with time zone NOT NULL,
-    PRIMARY KEY (subject, process)
-) WITH (fillfactor=50,
-        vacuum_truncate=false);
 
 CREATE TABLE experiment_totals (
     experiment text NOT NULL,

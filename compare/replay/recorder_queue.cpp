@@ -1,4 +1,5 @@
 // The requests with which a Recorder reads everything except the messages.
+#include "base/text/formatted.hpp"
 #include "cli/text_table.hpp"
 #include "model/names.hpp"
 #include "replay/queue_description.hpp"
@@ -10,7 +11,7 @@
 namespace queen::bench::replay {
 
 void Recorder::warn(const std::string& text) {
-    if (std::ranges::count(warnings_, text) == 0) {
+    if (!std::ranges::contains(warnings_, text)) {
         warnings_.push_back(text);
     }
 }
@@ -52,7 +53,7 @@ void Recorder::read_groups() {
         query.emplace_back("afterQueue", last["queueName"].string());
     }
     if (group_.empty() && !names.empty()) {
-        group_ = std::ranges::count(names, kQueueModeGroup) > 0 ? kQueueModeGroup : names.front();
+        group_ = std::ranges::contains(names, kQueueModeGroup) ? kQueueModeGroup : names.front();
     }
     std::stable_partition(names.begin(), names.end(),
                           [this](const std::string& name) { return name == group_; });
@@ -88,8 +89,9 @@ void Recorder::read_logs() {
             const auto page =
                 json::Document::parse(response && response->status == 200 ? response->body : "");
             if (!page) {
-                warn("cannot read the delivery log of broker " + std::to_string(number + 1) + ": " +
-                     ctl::printable(response ? ctl::refusal(*response) : response.error().message));
+                warn(formatted(
+                    "cannot read the delivery log of broker {}: {}", number + 1,
+                    ctl::printable(response ? ctl::refusal(*response) : response.error().message)));
                 break;
             }
             const json::Value events = page->root()["events"];
@@ -160,12 +162,9 @@ void Recorder::read_workers() {
             const json::Value worker = response.root()["workers"].at(i);
             const json::Value queues = worker["queues"];
             for (std::size_t k = 0; worker["state"].string() == "live" && k < queues.size(); ++k) {
-                if (queues.at(k)["name"].string() ==
-                    queue_) { // libraries before 0.3.0 state only the total
-                    const std::int64_t share = worker["slots"].integer().value_or(0) /
-                                               static_cast<std::int64_t>(queues.size());
-                    pool.slots = std::min(
-                        pool.slots + queues.at(k)["slots"].integer().value_or(share), kMaxSlots);
+                const auto slots = queues.at(k)["slots"].integer();
+                if (slots && queues.at(k)["name"].string() == queue_) {
+                    pool.slots = std::min(pool.slots + *slots, kMaxSlots);
                     ++pool.processes;
                     if (worker["sharesSlots"].boolean() == true) {
                         recording_.unmodelled.insert("shared slots");

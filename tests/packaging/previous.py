@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-COMMIT = "097c35a1eda9863f03daaa448741fc932a092547"  # 0.7.0
+COMMIT = "38cd2b86de5d38eb19ce5967be91a6aaef7b7a0f"  # 0.8.0
 
 
 def export(folder, *paths):
@@ -34,8 +34,7 @@ def broker():
     with (source / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # several tests may ask at once
         export(source)  # the files keep the commit's time, so a second build has nothing to do
-        for command in (["--preset", "release", "-DQUEEN_BUILD_TESTS=OFF",
-                         "-DCMAKE_C_COMPILER=gcc-12", "-DCMAKE_CXX_COMPILER=g++-12"],
+        for command in (["--preset", "release", "-DQUEEN_BUILD_TESTS=OFF"],
                         ["--build", "--preset", "release", "--parallel", str(os.cpu_count()),
                          "--target", "queend", "shipped_plugins"]):
             subprocess.run(["cmake", *command], cwd=source, check=True)

@@ -16,7 +16,7 @@ candidates:
       split: {a: fairshare, b: policy, period: 900ms, targets: ["gold/*:p50=250ms"], guard: true}
 """
 STARVING = 'function not_before(key) return key.name == "gold/initech" and key.oldest + 60 end'
-# The text under which brokers of 0.7.0 store the stop of EXPERIMENT.
+# The text under which schema 13 has stored the stop of EXPERIMENT.
 ROUTE = ('{queue: "exports*", split: {a: fairshare, b: policy, period: 900ms, targets: ["gold/*:p50=250ms"], '
          'guard: true}}')
 KEYS = ["gold/acme", "gold/globex", "gold/initech"]
@@ -95,24 +95,24 @@ class Guard(OwnBrokers):
         self.events.wait("end", len(self.events.find("end", n="gold/initech")) + 60, n="gold/initech")
         self.assertEqual(other.call("system/candidates")["routes"][0]["split"][1]["cost"]["polls"], 0)
         self.assertEqual(experiment_of(self.broker), report)
-        self.assertEqual(self.broker.sql(f"select queue from queen.experiment_stops_v1(array['{ROUTE}'])"), "exports")
 
         self.assertEqual(other.ctl("candidates", "lift", "exports*").returncode, 0)
         self.assertEqual(warnings_of(self.broker, self.queue), [])
-        self.assertEqual(self.broker.sql(f"select * from queen.experiment_stops_v1(array['{ROUTE}'])"), "")
         eventually(lambda: experiment_of(self.broker)["serving"] == "b")
         self.assertGreater(experiment_of(self.broker)["startedAt"], stop["at"])
 
 
 class Stops(OwnBrokers):
-    """Each test begins with a stop that a broker of 0.7.0 has stored."""
+    """Each test begins with a stop in the form of schema 13."""
 
     TENANT = "7c9e6679-7425-40de-944b-e07fc1f90ae7"
 
     def setUp(self):
         super().setUp()
         self.start_broker(EXPERIMENT % STARVING)
-        self.broker.sql(f"select queen.stop_experiment_v1('{ROUTE}', '{self.TENANT}', 'exports', 'acme waits', false)")
+        stop = {"tenant": self.TENANT, "queue": "exports", "reason": "acme waits", "mixed": False}
+        self.broker.sql("insert into queen.system_state (key, value, updated_at) "
+                        f"values (queen._experiment_key('{ROUTE}'), '{json.dumps(stop)}', now())")
         self.assertEqual(eventually(self.stop)["reason"], "acme waits")
 
     def stop(self):
@@ -141,7 +141,7 @@ class Stops(OwnBrokers):
             (self.broker.folder / name).write_text(STARVING)
         self.edit_and_reload(self.broker, f"script: '{STARVING}'", "file: first.lua")
         stop = self.broker.sql("select stop from queen.experiments order by started_at desc limit 1")
-        self.broker.sql(f"select queen.stop_split_v1('{stop}', '', '{self.TENANT}', '', 'it is slow', false)")
+        self.broker.sql(f"select queen.stop_split('{stop}', '{self.TENANT}', '', 'it is slow', false)")
         self.assertTrue(self.is_stopped_after("first.lua", "second.lua"))
         (self.broker.folder / "second.lua").write_text(STARVING.replace("60", "0"))
         self.assertFalse(self.is_stopped_after("second.lua", "second.lua"))
@@ -165,14 +165,6 @@ class Stops(OwnBrokers):
         self.broker.sql(f"select queen.tenant_purge_v1('{self.TENANT}', '')")
         eventually(lambda: self.stop()["reason"] == "")
         self.assertEqual(self.broker.sql("select count(*) from queen.system_state where value::text ~ 'acme'"), "0")
-
-    def test_brokers_of_the_last_release_still_exchange_their_gains(self):
-        def others_gain(process, gains):
-            return self.broker.sql(f"select queen.exchange_gains_v1('{process:032}', 'route', '{{g,h}}', '{gains}')")
-
-        self.assertEqual(others_gain(1, "{5,-5}").split(), ["f", "f"])
-        self.assertEqual(others_gain(2, "{-9,1}").split(), ["t", "f"])
-        self.assertEqual(others_gain(1, "{5,-5}").split(), ["f", "t"])
 
 
 class Choice(OwnBrokers):

@@ -1,2 +1,2 @@
 // The version of the library. tools/version writes it.
-export const VERSION = '0.8.0';
+export const VERSION = '0.9.0';

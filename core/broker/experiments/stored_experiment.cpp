@@ -40,9 +40,9 @@ struct TotalsArgument {
     std::string json;
 };
 const Query<bool(Text id, WallTime start, std::int64_t judged_pair, std::int64_t last_pair,
-                 Text omissions, std::vector<TotalsArgument>, Text route, std::optional<Text> stop)>
+                 Text omissions, std::vector<TotalsArgument>, std::optional<Text> stop)>
     kStoreTotals{"store_experiment_totals",
-                 "select queen.store_experiment_totals_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)",
+                 "select queen.store_experiment_totals($1, $2, $3, $4, $5, $6, $7, $8, $9)",
                  kExperimentQuery};
 
 Result<StoredExperiment> decode(const ExperimentRow& row) {
@@ -110,8 +110,7 @@ read_experiment(Database& database, const std::string& id, std::int64_t last_pai
 
 Task<Result<bool>> store_totals(Database& database, const std::string& id,
                                 const StoredExperiment& read, std::int64_t last_pair,
-                                const std::optional<ExperimentStop>& stop,
-                                const std::string& route) {
+                                const std::optional<ExperimentStop>& stop) {
     std::vector<TotalsArgument> groups;
     for (const auto& group : read.totals.groups) {
         const auto& [tenant, queue, name] = group.first;
@@ -121,8 +120,8 @@ Task<Result<bool>> store_totals(Database& database, const std::string& id,
         return json::to_text(std::tie(found.tenant, found.queue, found.reason, found.mixed));
     });
     const std::string omissions = json::to_text(read.totals.omissions);
-    co_return co_await database.run(kStoreTotals(id, read.start, read.judged_pair, last_pair,
-                                                 omissions, groups, route, stop_text));
+    co_return co_await database.run(
+        kStoreTotals(id, read.start, read.judged_pair, last_pair, omissions, groups, stop_text));
 }
 
 } // namespace queen::broker

@@ -45,11 +45,9 @@ Task<Result<std::optional<StoredExperiment>>>
 read_experiment(store::Database& database, const std::string& id, std::int64_t last_pair);
 
 /// Replaces the totals that were read as `read` by those that it has now, up to `last_pair`.
-/// @param route the text under which brokers of 0.7.0 look for the stop
 /// @return false if another broker has been first
 Task<Result<bool>> store_totals(store::Database& database, const std::string& id,
                                 const StoredExperiment& read, std::int64_t last_pair,
-                                const std::optional<ExperimentStop>& stop,
-                                const std::string& route);
+                                const std::optional<ExperimentStop>& stop);
 
 } // namespace queen::broker

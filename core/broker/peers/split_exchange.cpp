@@ -38,8 +38,8 @@ struct SplitArgument {
 };
 const Query<std::vector<SplitExchange::SplitRow>(std::vector<SplitArgument>)> kReadSplits{
     "read_splits", "select * from queen.read_splits_v1($1, $2, $3)", kExperimentQuery};
-const Query<void(Text stop, Text route, Tenant, Text queue, Text reason, bool mixed)> kStopSplit{
-    "stop_split", "select queen.stop_split_v1($1, $2, $3, $4, $5, $6)", kExperimentQuery};
+const Query<void(Text stop, Tenant, Text queue, Text reason, bool mixed)> kStopSplit{
+    "stop_split", "select queen.stop_split($1, $2, $3, $4, $5)", kExperimentQuery};
 const Query<bool(Text stop)> kLiftStop{"lift_stop", "select queen.lift_stop_v1($1)"};
 
 std::vector<const Sources::Route*> splits_of(const Sources::Table& table) {
@@ -144,7 +144,7 @@ Task<Result<void>> SplitExchange::stop_if_dying(const Sources::Route& route) {
         earlier = deaths;
     }
     if (route.a->experiment->design().criterion.guard && deaths >= earlier + kMaxDeaths) {
-        QUEEN_CHECK(database_.run(kStopSplit(route.a->stop->id(), route.text, kDefaultTenant, "",
+        QUEEN_CHECK(database_.run(kStopSplit(route.a->stop->id(), kDefaultTenant, "",
                                              "its process has died three times", false)));
     }
     co_return {};
@@ -189,7 +189,7 @@ Task<Result<void>> SplitExchange::judge(const Sources::Route& route, const Split
                                               {route.a->name, route.b->name}, row.has_all_brokers))
                           : std::nullopt;
     QUEEN_TRY(const bool is_first,
-              store_totals(database_, experiment.id(), *stored, last_pair, harm, route.text));
+              store_totals(database_, experiment.id(), *stored, last_pair, harm));
     if (is_first) {
         experiment.set_state({row.start, last_pair,
                               std::make_shared<ExperimentTotals>(std::move(stored->totals)),

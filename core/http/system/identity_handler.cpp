@@ -76,16 +76,8 @@ Response auth_logout(Call& /*call*/) {
     co_return json_reply(R"({"ok":true})");
 }
 
-/// The libraries of 0.7.0 need `features`. The list does not grow, because others read `version`.
 Response get_capabilities(Call& call) {
-    co_return json_reply(
-        R"({"version":)" + json::quoted(call.services().version) +
-        R"(,"features":["workflows","limits","notices","workers","workerDetails",)"
-        R"("weights","slidingWindows","refunds","sagas","declarations","jobCounts","allJobs",)"
-        R"("liveWorkers","groups","stoppedChildren","jobSearch","workerHealth",)"
-        R"("ownedChildren","replayToGroup","interruptions","seekToOffset","workerGroups",)"
-        R"("workerLabels","gather","removeUnfinished","jobData","reschedule","output",)"
-        R"("entities"]})");
+    co_return json_reply(R"({"version":)" + json::quoted(call.services().version) + "}");
 }
 
 constexpr Route kIdentityRoutes[] = {

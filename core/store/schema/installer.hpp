@@ -22,7 +22,7 @@
 namespace queen::store {
 
 /// Raise this when brokers of the previous release must not start on the schema any more.
-inline constexpr std::int64_t kSchemaVersion = 14;
+inline constexpr std::int64_t kSchemaVersion = 15;
 /// The session lock that serialises installers of one database.
 inline constexpr std::int64_t kSchemaLock = 778'120'010;
 inline constexpr int kOldestServer = 150'000; ///< PostgreSQL 15

@@ -85,9 +85,9 @@ $$;
 
 -- Replaces the totals up to p_judged_pair by those up to p_last_pair, unless another broker has been first.
 -- p_stop is null, or a JSON array with the tenant, the queue, the reason and `mixed` of a stop.
-CREATE OR REPLACE FUNCTION queen.store_experiment_totals_v1(
+CREATE OR REPLACE FUNCTION queen.store_experiment_totals(
     p_id text, p_started_at timestamptz, p_judged_pair bigint, p_last_pair bigint, p_omissions text, p_tenants uuid[],
-    p_queues text[], p_totals text[], p_route text, p_stop text)
+    p_queues text[], p_totals text[], p_stop text)
 RETURNS boolean
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -109,8 +109,7 @@ BEGIN
     FROM unnest(p_tenants, p_queues, p_totals) WITH ORDINALITY AS t (tenant, queue, totals, n)
     WHERE (queen._queue(t.tenant, t.queue)).id IS NOT NULL;
     IF v_found IS NOT NULL THEN
-        PERFORM queen.stop_split_v1(v_stop, p_route, (v_found ->> 0)::uuid, v_found ->> 1, v_found ->> 2,
-                                    (v_found -> 3)::boolean);
+        PERFORM queen.stop_split(v_stop, (v_found ->> 0)::uuid, v_found ->> 1, v_found ->> 2, (v_found -> 3)::boolean);
     END IF;
     RETURN true;
 END $$;

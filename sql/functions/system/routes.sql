@@ -30,18 +30,14 @@ BEGIN
     ORDER BY b.process <> p_process, b.server_id;
 END $$;
 
--- The row outlasts the broker's heartbeat, so that the broker is not taken for one of 0.7.0.
 CREATE OR REPLACE FUNCTION queen.withdraw_routes_v1(p_process uuid) RETURNS void
 LANGUAGE sql AS $$
-    UPDATE queen.broker_routes b SET routes = NULL, seen_at = queen._clock() WHERE b.process = p_process
+    DELETE FROM queen.broker_routes b WHERE b.process = p_process
 $$;
 
--- Whether every live broker has an experiment's route. One of 0.7.0 has a heartbeat, and reports no routes.
+-- Whether every live broker has an experiment's route.
 CREATE OR REPLACE FUNCTION queen._has_all_brokers(p_experiment text, p_now timestamptz) RETURNS boolean
 LANGUAGE sql STABLE AS $$
     SELECT NOT EXISTS (SELECT FROM queen._live_routes(p_now) b
                        WHERE NOT b.routes @> jsonb_build_array(jsonb_build_object('experiment', p_experiment)))
-       AND NOT EXISTS (SELECT FROM queen.brokers b
-                       WHERE queen._is_connected(b.seen_at, p_now)
-                         AND b.process NOT IN (SELECT r.process FROM queen.broker_routes r))
 $$;

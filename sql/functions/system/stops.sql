@@ -1,29 +1,23 @@
 -- The stops of arms b. Each is a row of system_state, keyed by a digest of the route's tenant and pattern and of the
 -- arm's content.
 --
--- Brokers of 0.7.0 key a stop by the text of its route. Such a row gets the field `stop` once its stop exists in the
--- new form, and then means nothing to a current broker.
+-- Schemas 13 and 14 have also keyed a stop by the text of its route. Such a row has the field `stop` once its stop
+-- exists in the present form, and then means nothing.
 
 CREATE OR REPLACE FUNCTION queen._experiment_key(p_route text) RETURNS text
 LANGUAGE sql STABLE AS $$ SELECT 'experiment_stop:' || encode(sha256(convert_to(p_route, 'UTF8')), 'hex') $$;
 
--- Stores a stop in both forms, unless another broker has been first.
-CREATE OR REPLACE FUNCTION queen.stop_split_v1(
-    p_stop text, p_route text, p_tenant uuid, p_queue text, p_reason text, p_mixed boolean)
+-- Stores a stop, unless another broker has been first.
+CREATE OR REPLACE FUNCTION queen.stop_split(p_stop text, p_tenant uuid, p_queue text, p_reason text, p_mixed boolean)
 RETURNS void
-LANGUAGE plpgsql AS $$
-DECLARE
-    v_value jsonb := jsonb_build_object('tenant', p_tenant, 'queue', p_queue, 'reason', p_reason, 'mixed', p_mixed);
-BEGIN
-    INSERT INTO queen.system_state AS s (key, value, updated_at)
-    VALUES (queen._experiment_key(p_route), v_value || jsonb_build_object('stop', p_stop), queen._clock())
-    ON CONFLICT (key) DO UPDATE SET value = excluded.value, updated_at = excluded.updated_at;
+LANGUAGE sql AS $$
     INSERT INTO queen.system_state (key, value, updated_at)
-    VALUES (queen._experiment_key(p_stop), v_value, queen._clock())
-    ON CONFLICT (key) DO NOTHING;
-END $$;
+    VALUES (queen._experiment_key(p_stop),
+            jsonb_build_object('tenant', p_tenant, 'queue', p_queue, 'reason', p_reason, 'mixed', p_mixed), queen._clock())
+    ON CONFLICT (key) DO NOTHING
+$$;
 
--- Gives a stop of 0.7.0 its new form, for the content that the arm has now.
+-- Gives a stop of schema 13 its present form, for the content that the arm has now.
 CREATE OR REPLACE FUNCTION queen._convert_stop(p_stop text, p_route text) RETURNS void
 LANGUAGE sql AS $$
     WITH old AS (UPDATE queen.system_state s SET value = s.value || jsonb_build_object('stop', p_stop)

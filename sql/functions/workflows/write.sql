@@ -140,10 +140,6 @@ BEGIN
         SELECT * INTO o_status, o_error, o_name, o_records
         FROM queen._await(p_cursor, q, p_partition, v_job, v_held.o_run, w);
         RETURN;
-    ELSIF w.kind = 'wait' THEN  -- a broker of 0.7.0 passes it on, and it must not be saved as an entry
-        o_status := 'rejected';
-        o_error := 'op must be await in place of wait';
-        RETURN;
     ELSIF w.kind = 'continue' THEN
         SELECT * INTO o_status, o_error FROM queen._continue_job(p_cursor, q, p_partition, v_job, v_held.o_run, w);
         RETURN;

@@ -208,7 +208,7 @@ def system(broker: Broker) -> None:
     broker.take("canary")
     eventually(experiment_has_results)
     stop = broker.sql("select stop from queen.experiments")
-    broker.sql(f"select queen.stop_split_v1('{stop}', '', gen_random_uuid(), 'split', 'it is slow', false)")
+    broker.sql(f"select queen.stop_split('{stop}', gen_random_uuid(), 'split', 'it is slow', false)")
     eventually(lambda: broker.get("/system/candidates")["routes"][1]["stopped"])
     broker.native("DELETE", f"/system/stops/{stop}")
     for probe in ("/health", "/health/ready"):  # they time out on a busy machine

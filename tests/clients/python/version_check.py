@@ -14,7 +14,7 @@ from queen_broker.protocol import version_check
 
 from .case import WorkerCase
 
-OLD = (200, {}, {"version": "0.7.0"})
+OLD = (200, {}, {"version": "0.8.0"})
 FORKING = """
 import os, sys, threading
 from queen_broker import App
@@ -66,7 +66,7 @@ class VersionCheck(WorkerCase):
     def test_a_failed_check_is_repeated_by_the_next_call(self) -> None:
         self.link.inject("capabilities", [OLD])
         app = self.app(self.link)
-        with self.assertRaisesRegex(QueenError, "has version 0.7.0; upgrade the brokers first"):
+        with self.assertRaisesRegex(QueenError, "has version 0.8.0; upgrade the brokers first"):
             app.push(self.queue, 1)
         self.assertEqual(self.link.paths, ["/api/v1/capabilities"])
         app.push(self.queue, 2)

@@ -77,8 +77,8 @@ TEST_F(TenantDelete, CoversEveryTable) {
     const std::vector<std::string> exempt{
         // Not tenant data.
         "broker_minutes", "broker_routes", "brokers", "cluster_counts", "count_sources", "demands",
-        "experiment_gains", "experiments", "function_revision", "maintenance_leases", "migrations",
-        "stats_state", "system_state", "xid_samples",
+        "experiments", "function_revision", "maintenance_leases", "migrations", "stats_state",
+        "system_state", "xid_samples",
         // A freeze outlives the data.
         "frozen_tenants",
         // Deleted by delete_queue_v1.

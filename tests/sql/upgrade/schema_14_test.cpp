@@ -27,7 +27,7 @@ TEST_F(UpgradeFromSchema14, TheErrorsOfAnEncryptedQueueStayReadable) {
 
 TEST_F(UpgradeFromSchema14, AReplayedJobKeepsItsHistory) {
     Api api = start();
-    EXPECT_THAT(api.http.get("/api/v1/jobs/patients/replayed/history").body,
+    EXPECT_THAT(api.http.get("/api/v1/jobs/patients/replayed?withHistory=true").body,
                 AllOf(HasSubstr("contains (cy)"), HasSubstr("retried")));
     EXPECT_THAT(api.pop("patients", "batch=9").ids(), ElementsAre(testing::_));
 }
