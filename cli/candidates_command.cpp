@@ -21,7 +21,8 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::array kCandidatesOptions{
-    Flag{"watch", "", "Refresh and show rates until Ctrl-C."},
+    Flag{"verbose", "", "Also show the internal statistics of each source."},
+    Flag{"watch", "", "Refresh until Ctrl-C, and show those statistics with their rates."},
     Flag{"every", "TIME", "Refresh interval for --watch (default: 2s)."},
 };
 constexpr std::chrono::nanoseconds kEvery = 2s;
@@ -203,7 +204,7 @@ void print_costs(std::ostream& out, json::Value root) {
 }
 
 void print(std::ostream& out, json::Value root, const std::optional<Look>& before, const Look& now,
-           bool rates) {
+           bool rates, bool verbose) {
     const json::Value sources = root["sources"];
     std::vector<TextTable::Column> columns{{"SOURCE"}};
     for (std::size_t i = 0; i < sources.size(); ++i) {
@@ -237,7 +238,7 @@ void print(std::ostream& out, json::Value root, const std::optional<Look>& befor
     add("isolated", is_isolated, none);
     add("faults", [](json::Value source) { return faults_of(source["faults"]); }, none);
     add("starved partitions", [](json::Value source) { return to_plain(source["starved"]); }, none);
-    for (const std::string& name : names_of(sources)) {
+    for (const std::string& name : verbose ? names_of(sources) : std::vector<std::string>()) {
         add(
             name, [&](json::Value source) { return statistic_cell(source["stats"][name]); },
             [&](json::Value source) { return rate(before, now, to_plain(source["name"]), name); });
@@ -285,7 +286,7 @@ Result<Exit> candidates(Session& session) {
             const json::Value root = reply->document.root();
             Look now = look_at(root["sources"], terminal.clock.now());
             std::ostringstream text; // written at once, so that a terminal does not flicker
-            print(text, root, before, now, watch);
+            print(text, root, before, now, watch, watch || session.arguments.has("verbose"));
             terminal.out << (watch && terminal.out_is_terminal ? kClear : "") << text.str();
             before = std::move(now);
         }

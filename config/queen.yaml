@@ -218,8 +218,8 @@ extra_plugins: []
 candidates:
   # Name of the plugin that selects the partitions for a pop if no route matches.
   default: hotlist
-  # The same for keyed queues. auto loads fairshare if candidates.default is hotlist, and otherwise
-  # means candidates.default.
+  # The same for keyed queues. auto means fairshare if candidates.default is hotlist, and otherwise
+  # candidates.default.
   keyed: auto
   # Candidate sources by queue name. The first match wins. An entry has a queue pattern, optionally
   # a tenant, and either source: NAME or split: {a: NAME, b: NAME} with period: TIME for an

@@ -14,7 +14,7 @@ queen_label(basic reload reload_test)
 queen_label(basic abi plugin_vendor_build_same_compiler plugin_vendor_same_compiler)
 queen_label(basic strategies strategies.guide strategies.plugins)
 queen_label(basic compare bench_ab_test.recording)
-foreach(program IN ITEMS plugin_vendor_test unfair fixture_regions)
+foreach(program IN ITEMS plugin_vendor_test unfair fixture_regions fixture_moody)
   queen_label_program(${program} basic)
 endforeach()
 

@@ -135,6 +135,21 @@ void stop_sources(const Injection& fault) {
     });
 }
 
+/// Each call then takes up to 50 ms, which is too short for the timeout of a reply.
+void slow_sources(const Injection& fault) {
+    disturb_sources(fault, SIGCONT, [](const std::vector<pid_t>& processes) {
+        constexpr int kStops = 20;
+        for (int stop = 0; stop < kStops; ++stop) {
+            for (const auto& [signal, length] : {std::pair(SIGSTOP, 50ms), {SIGCONT, 1ms}}) {
+                for (const pid_t pid : processes) {
+                    ::kill(pid, signal);
+                }
+                pause(length);
+            }
+        }
+    });
+}
+
 void hang_sources(const Injection& fault) {
     disturb_sources(fault, SIGSTOP, [](const std::vector<pid_t>& processes) {
         const auto is_gone = [](pid_t pid) { return ::kill(pid, 0) != 0; };
@@ -155,6 +170,7 @@ constexpr FaultKind kKinds[] = {
     {"promote-standby", "as cut-standby, then fail over to the standby", 1, promote_standby},
     {"kill-sources", "SIGKILL the process of each broker's isolated source", 1, kill_sources},
     {"stop-sources", "SIGSTOP those processes, and continue them", 1, stop_sources},
+    {"slow-sources", "let those processes run for only 1 ms in 50", 1, slow_sources},
     {"hang-sources", "SIGSTOP those processes until their brokers kill them", 1, hang_sources},
     {"fill-spool", "fill the spool's disk during an outage", 2, fill_spool, true},
     {"fill-database", "fill the primary's data disk, then free it", 2, fill_database, true},

@@ -20,6 +20,8 @@
 #include <Poco/Logger.h>
 
 #include <algorithm>
+#include <map>
+#include <set>
 
 namespace queen::app {
 namespace {
@@ -68,6 +70,31 @@ std::optional<broker::ClusterRoutes::Others> announce(broker::ClusterRoutes& rou
     }
     const auto others = announced.get();
     return others ? std::optional(*others) : std::nullopt;
+}
+
+/// One warning for each source that serves queues with weights, and does not follow those.
+std::vector<std::string> ignored_weights(const broker::QueueConfigs& configs,
+                                         const broker::Sources& sources) {
+    std::map<std::string, std::set<std::string>> queues_by_source;
+    for (const std::string& key : configs.weighted()) {
+        const std::size_t end = key.find(kKeySeparator);
+        const std::string tenant = key.substr(0, end);
+        const std::string queue = key.substr(end + 1);
+        const auto entry = sources.entry_for({key, tenant, queue}, configs.traits(key).keyed);
+        // Only a source that wants the backlog receives weights. Whether a vendor's then follows
+        // them shows at its first pop.
+        constexpr std::array kIgnoring{"queen.ranked", "queen.limits", "queen.sticky"};
+        if (!entry.source->wants_backlog() || std::ranges::contains(kIgnoring, entry.id)) {
+            queues_by_source[entry.name].insert(json::quoted(queue));
+        }
+    }
+    std::vector<std::string> warnings;
+    for (const auto& [source, queues] : queues_by_source) {
+        const std::size_t others = queues.size() - 1;
+        warnings.push_back("the source " + source + " ignores the weights of the queue " +
+                           *queues.begin() + (others > 0 ? formatted(" and {} more", others) : ""));
+    }
+    return warnings;
 }
 
 void log_report(const Report& report) {
@@ -131,6 +158,7 @@ void BrokerApp::Parts::route_sources(const settings::Settings& wanted) {
                            configured.path.substr(configured.path.rfind('/') + 1)});
         entries.back().health = std::move(loaded.health);
         entries.back().content = std::move(loaded.content);
+        entries.back().id = std::move(loaded.id);
         for (const auto& [name, value] : configured.options) {
             entries.back().options.emplace_back(name, value.text);
         }
@@ -208,6 +236,7 @@ Result<std::string> BrokerApp::Parts::reload(const Configuration& loaded) {
     };
     Report report{{}, {}, loaded->warnings, announce(*cluster_routes)};
     std::ranges::copy(findings.warnings, std::back_inserter(report.warnings));
+    report.warnings.append_range(ignored_weights(pop->configs(), *sources));
     for (const auto& error : mesh_errors) {
         report.warnings.push_back(error + "; the broker runs without it until the next reload");
     }

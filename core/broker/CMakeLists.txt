@@ -13,6 +13,7 @@ queen_library(broker
     candidates/reseed.cpp
     candidates/reseed_pages.cpp
     candidates/selection.cpp
+    candidates/source_threads.cpp
     candidates/sources.cpp
     experiments/counts.cpp
     experiments/design.cpp

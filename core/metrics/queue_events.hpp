@@ -24,7 +24,8 @@ struct QueueEvent {
         source_paused,
         source_error,
         source_crashed,
-        source_late
+        source_late,
+        source_stuck
     };
 
     std::string tenant, queue;

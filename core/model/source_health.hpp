@@ -4,18 +4,19 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <chrono>
 
 namespace queen {
 
-/// The state of an isolated candidate source. Its supervisor writes it, and routes and reports
-/// read it.
+/// The state of an isolated candidate source. Its supervisor writes it, a pop can find it late,
+/// and routes and reports read it.
 /// Locks: `mutex_` is a leaf.
 /// @thread any
 class SourceHealth {
 public:
     enum class State : std::uint8_t {
         running,
-        late, ///< it owes a reply, and no pop waits for it
+        late, ///< it has kept a pop waiting, and no other waits for it
         dead  ///< also while its process starts
     };
     /// A death, or lateness of over a second.
@@ -24,13 +25,21 @@ public:
         std::string text; ///< such as "crashed with SIGSEGV in take()"
     };
 
+    /// @param timeout how long a pop waits for its turn, and then for each reply
+    explicit SourceHealth(std::chrono::milliseconds timeout) : timeout_(timeout) {}
+
+    std::chrono::milliseconds timeout() const noexcept { return timeout_; }
     State state() const noexcept { return state_; }
     void set(State state) noexcept { state_ = state; }
     /// Does nothing unless the source is running.
     void set_late() noexcept {
         State expected = State::running;
-        state_.compare_exchange_strong(expected, State::late);
+        if (state_.compare_exchange_strong(expected, State::late)) {
+            has_been_late_ = true;
+        }
     }
+    /// Whether the source has become late since the last such call.
+    bool has_been_late() noexcept { return has_been_late_.exchange(false); }
 
     void fail(Failure failure) {
         const std::lock_guard lock(mutex_);
@@ -50,7 +59,9 @@ public:
     }
 
 private:
+    const std::chrono::milliseconds timeout_;
     std::atomic<State> state_{State::dead};
+    std::atomic<bool> has_been_late_{false};
     std::atomic<std::uint64_t> deaths_{0};
     std::atomic<bool> is_recent_{false};
     mutable std::mutex mutex_;

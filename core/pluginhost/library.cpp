@@ -10,6 +10,8 @@
 
 #include <boost/dll/shared_library.hpp>
 #include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -30,20 +32,10 @@
 namespace queen::pluginhost {
 namespace {
 
-struct FileIdentity {
-    std::uint64_t device = 0, inode = 0;
-    friend auto operator<=>(const FileIdentity&, const FileIdentity&) = default;
-};
-
-struct MappedFile {
-    boost::dll::shared_library library;
-    timespec modified;
-};
-
 /// Every library that was ever loaded. It is never destroyed, for the reasons in library.hpp.
 struct Mapped {
     std::mutex mutex;
-    std::map<FileIdentity, MappedFile> libraries;
+    std::map<FileVersion, boost::dll::shared_library> libraries;
 };
 Mapped& mapped() {
     static auto* all = new Mapped;
@@ -52,6 +44,41 @@ Mapped& mapped() {
 
 std::unexpected<Error> refuse(Errc code, const std::string& path, const std::string& why) {
     return fail(code, path + " " + why);
+}
+
+/// Copies an open file into memory that nothing can change.
+Result<Descriptor> sealed_copy(int file, const std::string& path) {
+    constexpr std::size_t kMaxNameBytes = 200;
+    constexpr std::size_t kChunkBytes = std::size_t{1} << 30U;
+    const std::string name = std::filesystem::path(path).filename().string();
+    Descriptor copy(
+        ::memfd_create(name.substr(0, kMaxNameBytes).c_str(), MFD_CLOEXEC | MFD_ALLOW_SEALING));
+    off_t offset = 0;
+    ssize_t sent = copy ? 1 : -1;
+    while (sent > 0) {
+        sent = ::sendfile(copy.get(), file, &offset, kChunkBytes);
+    }
+    if (sent < 0 ||
+        ::fcntl(copy.get(), F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK) != 0) {
+        return fail(Errc::unsupported, path + " cannot be copied: " + std::strerror(errno));
+    }
+    return copy;
+}
+
+Result<Stamp> compatible_stamp(int file, const std::string& path, const HostBuild& host) {
+    const auto stamp = read_stamp(file);
+    const auto judged = stamp.and_then([&host](const Stamp& read) { return judge(read, host); });
+    return judged ? stamp : refuse(judged.error().code, path, judged.error().message);
+}
+
+Result<FileVersion> version_of(int file, const std::string& path) {
+    struct stat status{};
+    if (::fstat(file, &status) != 0) {
+        return refuse(Errc::unsupported, path,
+                      std::string("cannot be read: ") + std::strerror(errno));
+    }
+    return FileVersion{status.st_dev, status.st_ino, status.st_size, status.st_mtim.tv_sec,
+                       status.st_mtim.tv_nsec};
 }
 
 /// Extracts the dynamic loader's message from Boost's error text, and replaces the /proc/self/fd
@@ -71,11 +98,10 @@ std::string loader_text(std::string text, const std::string& by_descriptor,
 }
 
 /// Loads the open file unless it is already loaded, and returns its entry point.
-Result<const void*> map_entry(const std::string& path, Descriptor& file,
-                              const FileIdentity& identity, const timespec& modified) {
+Result<const void*> map_entry(const std::string& path, Descriptor& file, const FileVersion& version) {
     Mapped& all = mapped();
     const std::lock_guard lock(all.mutex);
-    auto found = all.libraries.find(identity);
+    auto found = all.libraries.find(version);
     const bool is_new = found == all.libraries.end();
     if (is_new) {
         const std::string by_descriptor = "/proc/self/fd/" + std::to_string(file.get());
@@ -83,20 +109,14 @@ Result<const void*> map_entry(const std::string& path, Descriptor& file,
             boost::dll::shared_library library(boost::filesystem::path(by_descriptor),
                                                boost::dll::load_mode::rtld_now |
                                                    boost::dll::load_mode::rtld_local);
-            found = all.libraries.emplace(identity, MappedFile{std::move(library), modified}).first;
+            found = all.libraries.emplace(version, std::move(library)).first;
             file.release();
         } catch (const std::exception& e) {
             return refuse(Errc::corrupt, path,
                           "cannot be loaded: " + loader_text(e.what(), by_descriptor, path));
         }
     }
-    auto& [library, mapped_version] = found->second;
-    // Writing into the file has destroyed the mapping, and the loader would not map it again.
-    if (mapped_version.tv_sec != modified.tv_sec || mapped_version.tv_nsec != modified.tv_nsec) {
-        return refuse(Errc::corrupt, path,
-                      "was overwritten after this broker opened it; replace it with a new file, "
-                      "using mv or install");
-    }
+    const boost::dll::shared_library& library = found->second;
     if (!library.has(QUEEN_ENTRY_SYMBOL)) {
         return refuse(Errc::corrupt, path,
                       "has ABI metadata but does not export the symbol " QUEEN_ENTRY_SYMBOL);
@@ -172,27 +192,28 @@ Result<std::shared_ptr<const Library>> Library::open(const std::string& path, co
         return refuse(error == ENOENT ? Errc::not_found : Errc::unsupported, path,
                       std::string("cannot be opened: ") + std::strerror(error));
     }
-    return open(std::move(file), path, host, isolate);
+    // The first check keeps the broker from copying a huge file that is not a plugin.
+    const auto version = compatible_stamp(file.get(), path, host).and_then([&](const Stamp&) {
+        return version_of(file.get(), path);
+    });
+    if (!version) {
+        return fail(version.error());
+    }
+    return sealed_copy(file.get(), path).and_then([&](Descriptor copy) {
+        return open_copy(std::move(copy), *version, path, host, isolate);
+    });
 }
 
-Result<std::shared_ptr<const Library>> Library::load(Descriptor file, const std::string& path) {
-    return open(std::move(file), path, this_build(), false);
+Result<std::shared_ptr<const Library>> Library::load(Descriptor copy, const std::string& path) {
+    return open_copy(std::move(copy), {}, path, this_build(), false);
 }
 
-Result<std::shared_ptr<const Library>> Library::open(Descriptor file, const std::string& path,
-                                                     const HostBuild& host,
-                                                     std::optional<bool> isolate) {
-    const auto stamp = read_stamp(file.get());
+Result<std::shared_ptr<const Library>>
+Library::open_copy(Descriptor copy, const FileVersion& version, const std::string& path,
+                   const HostBuild& host, std::optional<bool> isolate) {
+    const auto stamp = compatible_stamp(copy.get(), path, host);
     if (!stamp) {
-        return refuse(stamp.error().code, path, stamp.error().message);
-    }
-    if (const auto judged = judge(*stamp, host); !judged) {
-        return refuse(judged.error().code, path, judged.error().message);
-    }
-    struct stat status{};
-    if (::fstat(file.get(), &status) != 0) {
-        return refuse(Errc::unsupported, path,
-                      std::string("cannot be read: ") + std::strerror(errno));
+        return fail(stamp.error());
     }
     if (isolate == true && stamp->kind != QUEEN_CANDIDATES) {
         return refuse(Errc::unsupported, path,
@@ -200,14 +221,12 @@ Result<std::shared_ptr<const Library>> Library::open(Descriptor file, const std:
     }
     std::shared_ptr<Library> library(new Library);
     library->path_ = path;
-    library->identity_ = identity_of(file.get(), path, *stamp);
+    library->identity_ = identity_of(copy.get(), path, *stamp);
     library->stamp_ = *stamp;
-    library->device_ = status.st_dev;
-    library->inode_ = status.st_ino;
-    library->modified_ = status.st_mtim;
+    library->version_ = version;
     const bool isolates =
         isolation::is_enabled() && isolate.value_or(is_isolated_by_default(*stamp));
-    if (const auto read = isolates ? library->examine_in_child(file.get()) : library->map(file);
+    if (const auto read = isolates ? library->examine_in_child(std::move(copy)) : library->map(copy);
         !read) {
         return fail(read.error());
     }
@@ -216,7 +235,7 @@ Result<std::shared_ptr<const Library>> Library::open(Descriptor file, const std:
 
 Result<void> Library::map(Descriptor& file) {
     const PluginCall loading(stamp_.plugin_id, "load");
-    const auto symbol = map_entry(path_, file, {device_, inode_}, modified_);
+    const auto symbol = map_entry(path_, file, version_);
     if (!symbol) {
         return fail(symbol.error());
     }
@@ -226,12 +245,9 @@ Result<void> Library::map(Descriptor& file) {
     return {};
 }
 
-Result<void> Library::examine_in_child(int file) {
-    return isolation::sealed_copy(file, path_)
-        .and_then([this](Descriptor sealed) {
-            copy_ = std::move(sealed);
-            return isolation::read_options(copy_.get(), path_);
-        })
+Result<void> Library::examine_in_child(Descriptor copy) {
+    copy_ = std::move(copy);
+    return isolation::read_options(copy_.get(), path_)
         .transform([this](std::vector<OptionSpec> table) { options_ = std::move(table); });
 }
 
@@ -253,12 +269,6 @@ Result<void> Library::read_entry(const void* symbol) {
     options_ = std::move(*table);
     table_ = entry.table;
     return check_table(*this);
-}
-
-bool Library::same_file(const Library& other) const noexcept {
-    return device_ == other.device_ && inode_ == other.inode_ &&
-           modified_.tv_sec == other.modified_.tv_sec &&
-           modified_.tv_nsec == other.modified_.tv_nsec;
 }
 
 namespace {

@@ -1,13 +1,13 @@
-// pluginhost/library.hpp - loads a compatible plugin library. The order is fixed: open the file,
-// validate its ABI metadata, and only then load it through the same descriptor. The code that runs
-// is therefore the code that was validated, even if the path is replaced in between.
+// pluginhost/library.hpp - loads a compatible plugin library. It copies the file into sealed
+// memory, validates the copy's ABI metadata, and only then loads that copy. The code that runs is
+// therefore the code that was validated, whatever happens to the file.
 //
 // A library is never unloaded, because its code may still be on a thread's stack and its
 // thread-local destructors run when threads exit. A new build of a plugin is loaded alongside the
 // old one. The descriptor also stays open: the dynamic loader identifies the library by the name
 // /proc/self/fd/N, so that name must never refer to another file.
 //
-// Only child processes load the library of an isolated source. The broker keeps a copy of its file.
+// Only child processes load the library of an isolated source. The broker keeps the copy for them.
 #pragma once
 #include "base/descriptor.hpp"
 #include "base/result.hpp"
@@ -27,6 +27,13 @@ namespace queen::pluginhost {
 /// @errors not_found if no folder contains it; the message begins with the path
 Result<std::string> find_library(const std::vector<std::string>& folders, const std::string& path);
 
+/// Changes when a file is replaced or written to.
+struct FileVersion {
+    std::uint64_t device = 0, inode = 0;
+    std::int64_t bytes = 0, modified_seconds = 0, modified_nanoseconds = 0;
+    friend auto operator<=>(const FileVersion&, const FileVersion&) = default;
+};
+
 /// @thread main for open(); any for the rest
 class Library {
 public:
@@ -38,8 +45,8 @@ public:
     /// @param isolate by default, a candidate source is isolated unless it is one of our own
     static Result<std::shared_ptr<const Library>>
     open(const std::string& path, const HostBuild& host, std::optional<bool> isolate = {});
-    /// Like open(), for a child process that has inherited the file.
-    static Result<std::shared_ptr<const Library>> load(Descriptor file, const std::string& path);
+    /// Like open(), for a child process that has inherited the copy.
+    static Result<std::shared_ptr<const Library>> load(Descriptor copy, const std::string& path);
 
     const std::string& path() const noexcept { return path_; }
     const Stamp& stamp() const noexcept { return stamp_; }
@@ -55,15 +62,15 @@ public:
     /// digest of its file.
     const std::string& identity() const noexcept { return identity_; }
     /// Whether both libraries are the same unchanged file on disk, even if their paths differ.
-    bool same_file(const Library& other) const noexcept;
+    bool same_file(const Library& other) const noexcept { return version_ == other.version_; }
 
 private:
     Library() = default;
-    static Result<std::shared_ptr<const Library>> open(Descriptor file, const std::string& path,
+    static Result<std::shared_ptr<const Library>> open_copy(Descriptor copy, const FileVersion& version, const std::string& path,
                                                        const HostBuild& host,
                                                        std::optional<bool> isolate);
     Result<void> map(Descriptor& file);
-    Result<void> examine_in_child(int file);
+    Result<void> examine_in_child(Descriptor copy);
     Result<void> read_entry(const void* symbol);
 
     std::string path_, identity_;
@@ -71,8 +78,7 @@ private:
     std::vector<OptionSpec> options_;
     const void* table_ = nullptr;
     Descriptor copy_;
-    std::uint64_t device_ = 0, inode_ = 0;
-    timespec modified_{};
+    FileVersion version_;
 };
 
 /// Copies the plugin's function table, truncated or padded to the size that this broker knows.

@@ -12,7 +12,6 @@
 namespace queen::pluginhost {
 namespace {
 
-/// Joins error messages into one string for the status of a rejected plugin.
 bool same_values(const OptionValues& a, const OptionValues& b) {
     return std::ranges::equal(a, b, [](const auto& x, const auto& y) {
         return x.first == y.first && x.second.text == y.second.text &&
@@ -288,7 +287,8 @@ std::vector<NamedSource> PluginHost::sources() const {
         if (plugin.source != nullptr) {
             out.push_back({plugin.name, plugin.source,
                            plugin.isolated ? plugin.isolated->health() : nullptr,
-                           content_of(*plugin.library, plugin.options)});
+                           content_of(*plugin.library, plugin.options),
+ plugin.library->stamp().plugin_id});
         }
     }
     return out;

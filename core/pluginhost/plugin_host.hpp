@@ -29,8 +29,9 @@ class IsolatedSource;
 struct NamedSource {
     std::string name; ///< the name in the configuration
     std::shared_ptr<plugin::CandidateSource> source;
-    std::shared_ptr<const SourceHealth> health; ///< null unless it is isolated
-    std::string content;                        ///< see content_of()
+    std::shared_ptr<SourceHealth> health; ///< null unless it is isolated
+    std::string content;                  ///< see content_of()
+    std::string id;                       ///< such as "queen.hotlist"
 };
 
 struct NamedMesh {

@@ -37,8 +37,8 @@ constexpr std::array kPlugins{
     Option{.name = "candidates.keyed",
            .type = Type::text,
            .fallback = "auto",
-           .meaning = "The same for keyed queues. auto loads fairshare if candidates.default is "
-                      "hotlist, and otherwise means candidates.default.",
+           .meaning = "The same for keyed queues. auto means fairshare if candidates.default is "
+                      "hotlist, and otherwise candidates.default.",
            .put = [](Settings& s, Value v) { s.keyed_source = std::move(v.text); }},
     Option{.name = "candidates.routes",
            .type = Type::routes,
@@ -176,6 +176,9 @@ void resolve_candidate_sources(Layers& layers) {
             fallback == "hotlist" ? add_fairshare(layers).value_or(fallback) : fallback;
     }
     require_source(layers, "candidates.keyed", keyed.place, keyed.value.text);
+    if (layers.problems().empty() && plugin_named(layers, "hotlist") != nullptr) {
+        add_fairshare(layers); // it serves the keyed queues while their own source fails
+    }
 }
 
 } // namespace queen::settings

@@ -319,14 +319,13 @@ groups:
           summary: Queue statistics are stale, so the lag alert is unreliable.
           description: Run `queenctl stats refresh` and check statistics.interval.
 
-      # A busy machine can cause a single slow call. Repeated ones count under the kind "paused".
       - alert: QueenSourceFailing
         expr: >-
           max by (job, tenant, queue, reason) (
-            max_over_time(queen_queue_condition{reason=~"source_crashed|source_late"}[2m]))
+            max_over_time(queen_queue_condition{reason=~"source_crashed|source_late|source_stuck"}[2m]))
         labels: {severity: warning}
         annotations:
-          summary: The candidate source of {{ $labels.queue }} has died or is late.
+          summary: The candidate source of {{ $labels.queue }} has died, is late or offers no jobs.
           description: Its order does not apply meanwhile. Run `queenctl candidates` to see the plugin and the call.
 
       # A route can cover many queues, so there is one alert for all of them.
@@ -345,6 +344,7 @@ groups:
           summary: The brokers have different routes or candidate sources.
           description: Run `queenctl candidates` to see which, and reload those that are out of date.
 
+      # A busy machine can cause a single slow call. Repeated ones count under the kind "paused".
       - alert: QueenPluginViolations
         expr: increase(queen_plugin_faults_total{kind!="slow_call"}[15m]) > 0
         labels: {severity: warning}

@@ -79,7 +79,7 @@ protected:
     pid_t child() { return static_cast<pid_t>(figures(*source_).at("pid")); }
 
     std::shared_ptr<plugin::CandidateSource> source_;
-    std::shared_ptr<const SourceHealth> health_;
+    std::shared_ptr<SourceHealth> health_;
 };
 
 TEST_F(Isolation, OnlyOurOwnSourcesRunInsideByDefault) {
@@ -163,6 +163,25 @@ TEST_F(Isolation, EachDeathIsNamedAndFollowedByARestart) {
     EXPECT_TRUE(logs("the source exited with status 3 in mark(); it restarts in 20ms"));
     EXPECT_EQ(take(), Pick::names);
     EXPECT_EQ(faults("moody")[Fault::died], 4U);
+}
+
+TEST_F(Isolation, AMappedFileIsNotCountedAsMemoryAndAllocationsHaveALimit) {
+    config_.isolation.memory_bytes = std::uint64_t{400} << 20U;
+    start();
+    mark("map");
+    EXPECT_EQ(figures(*source_).at("has_data_limit"), 1);
+    health_->set_late(); // the tick that ends this also checks the memory
+    ASSERT_TRUE(eventually([&] { return health_->state() != State::late; }));
+    mark("exit");
+    EXPECT_EQ(death(), "exited with status 3 in mark()");
+}
+
+TEST_F(Isolation, ACrashIsNamedAlthoughTheLauncherHasIgnoredSigchld) {
+    std::ignore = std::signal(SIGCHLD, SIG_IGN);
+    isolation::enable(0, nullptr);
+    start();
+    mark("crash");
+    EXPECT_EQ(death(), "crashed with SIGSEGV in mark()");
 }
 
 TEST_F(Isolation, AHungSourceIsLateAndThenKilled) {
@@ -274,6 +293,14 @@ TEST_F(Isolation, AFaultAtTheStartRejectsThePlugin) {
 TEST_F(Isolation, OutputIsLoggedSafelyAndUpToALimit) {
     start();
     take("print");
+    EXPECT_TRUE(logs("the source prints too much, so some of its lines are dropped"));
+    EXPECT_THAT(logged("chatter "), testing::AllOf(testing::Ge(300U), testing::Lt(10'000U)));
+}
+
+TEST_F(Isolation, TheLogOfTheHostHasTheSameLimit) {
+    start();
+    mark("log");
+    take();
     EXPECT_TRUE(logs("the source prints too much, so some of its lines are dropped"));
     EXPECT_THAT(logged("chatter "), testing::AllOf(testing::Ge(300U), testing::Lt(10'000U)));
 }

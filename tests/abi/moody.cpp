@@ -2,6 +2,9 @@
 // fault for it to commit. Otherwise it offers what it has been passed, so that a test can read it.
 #include <queen/plugin/entry.hpp>
 
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -19,6 +22,7 @@ constexpr queen_option kOptions[] = {
     plugin::boolean("withholds", {.fallback = "false"}, "Declare that it withholds."),
     plugin::text("at_start", {.fallback = "none"}, "A fault of the constructor."),
     plugin::text("at_end", {.fallback = "none"}, "A fault of the destructor."),
+    plugin::text("at_peek", {.fallback = "none"}, "A fault of every peek."),
 };
 
 void misbehave(std::string_view fault) {
@@ -34,6 +38,13 @@ void misbehave(std::string_view fault) {
         for (int line = 0; line < 10'000; ++line) {
             std::puts("chatter\x1b");
         }
+    } else if (fault == "nap") {
+        std::this_thread::sleep_for(std::chrono::milliseconds(30));
+    } else if (fault == "map") {
+        constexpr std::size_t kBytes = std::size_t{512} << 20U;
+        const int file = ::open("/var/tmp", O_TMPFILE | O_RDWR | O_CLOEXEC, S_IRUSR);
+        std::ignore = ::ftruncate(file, kBytes);
+        std::ignore = ::mmap(nullptr, kBytes, PROT_READ, MAP_PRIVATE | MAP_POPULATE, file, 0);
     } else if (fault == "leak") {
         static std::list<std::string> leaked;
         leaked.emplace_back(std::size_t{512} << 20U, 'x');
@@ -46,7 +57,8 @@ void misbehave(std::string_view fault) {
 class Moody final : public plugin::CandidateSource {
 public:
     explicit Moody(plugin::Host& host)
-        : host_(host), withholds_(host.boolean("withholds")), at_end_(host.string("at_end")) {
+        : host_(host), withholds_(host.boolean("withholds")), at_end_(host.string("at_end")),
+ at_peek_(host.string("at_peek")) {
         misbehave(host.string("at_start"));
     }
     Moody(const Moody&) = delete;
@@ -59,6 +71,7 @@ public:
     bool wants_backlog() const override { return true; }
     bool withholds_partitions() const override { return withholds_; }
     plugin::Readiness peek(const plugin::Scope& /*scope*/) override {
+        misbehave(at_peek_);
         return {.partitions = marks_};
     }
 
@@ -84,6 +97,9 @@ public:
         if (marks.front().partition == "fork" && (helper_ = ::fork()) == 0) {
             misbehave("hang");
         }
+        for (int line = 0; marks.front().partition == "log" && line < 10'000; ++line) {
+            host_.log(plugin::LogLevel::warning, "chatter in the log");
+        }
         if (marks.front().partition == "reseed") {
             std::jthread([&] { host_.reseed({queue, group}, 42, {}); }).join();
         }
@@ -103,12 +119,15 @@ public:
         out.add("has_database", host_.conninfo().empty() ? 0 : 1);
         out.add("pid", ::getpid());
         out.add("helper", helper_);
+        rlimit data{};
+        ::getrlimit(RLIMIT_DATA, &data);
+        out.add("has_data_limit", data.rlim_max != RLIM_INFINITY ? 1 : 0);
     }
 
 private:
     plugin::Host& host_;
     const bool withholds_;
-    const std::string at_end_;
+    const std::string at_end_, at_peek_;
     pid_t helper_ = 0;
     std::uint64_t marks_ = 0;
 };

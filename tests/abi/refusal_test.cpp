@@ -504,15 +504,14 @@ TEST_F(Refusal, APluginExportsTheEntryAndTheStampAlone) {
     EXPECT_EQ(exported_symbols(fixture_path("bad_throws")), "queen_plugin queen_plugin_stamp ");
 }
 
-TEST_F(Refusal, AFileThatWasModifiedAfterItWasMappedIsRejected) {
+TEST_F(Refusal, WritingIntoALoadedFileGivesANewLibraryAndLeavesTheOldOneIntact) {
     const TempFile copy(slurp(fixture_path("good")));
-    ASSERT_TRUE(Library::open(copy.path(), this_build()));
-    ASSERT_TRUE(Library::open(copy.path(), this_build()));
-    std::filesystem::last_write_time(copy.path(), std::filesystem::last_write_time(copy.path()) +
-                                                      std::chrono::seconds(1));
-    const auto modified = Library::open(copy.path(), this_build());
-    ASSERT_FALSE(modified);
-    EXPECT_THAT(modified.error().message, testing::HasSubstr("was overwritten"));
+    const auto old = Library::open(copy.path(), this_build()).value();
+    EXPECT_EQ(Library::open(copy.path(), this_build()).value()->table(), old->table());
+    std::filesystem::copy_file(build_path("plugins/timers.so"), copy.path(),
+                               std::filesystem::copy_options::overwrite_existing);
+    EXPECT_TRUE(read_candidates_table(old->table()));
+    EXPECT_EQ(Library::open(copy.path(), this_build()).value()->kind(), QUEEN_TIMERS);
 }
 
 TEST_F(Refusal, StripKeepsTheStamp) {

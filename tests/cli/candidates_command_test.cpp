@@ -34,7 +34,7 @@ Reaction sources(int took, int scans) {
 
 TEST(CandidatesCommand, ShowsTheSourcesSideBySide) {
     ScriptedServer server(in_order({sources(120, 9)}));
-    const Outcome outcome = at(server, {"candidates"});
+    const Outcome outcome = at(server, {"candidates", "--verbose"});
     EXPECT_EQ(outcome.exit, Exit::ok) << outcome.err;
     EXPECT_EQ(
         outcome.out,
@@ -59,6 +59,7 @@ TEST(CandidatesCommand, ShowsTheSourcesSideBySide) {
         "scan                             -       -      -        -         -          -       "
         "-\n");
     EXPECT_EQ(server.seen().at(0).target, "/api/v1/system/candidates");
+    EXPECT_THAT(at(server, {"candidates"}).out, Not(HasSubstr("claims_took_total")));
     EXPECT_THAT(at(server, {"candidates", "--json"}).out, HasSubstr("{\"default\":\"ring\""));
 }
 
@@ -100,7 +101,7 @@ TEST(CandidatesCommand, WhatAPluginSaysDoesNotReachTheTerminalAsItIs) {
           R"("paused":false,"verdict":"no\nway","faults":{},"stats":{"b\u0007":null}}]})",
           {},
           false}}));
-    const std::string out = at(server, {"candidates"}).out;
+    const std::string out = at(server, {"candidates", "--verbose"}).out;
     EXPECT_THAT(out, Not(HasSubstr("\x1b")));
     EXPECT_THAT(out, Not(HasSubstr("\x07")));
     EXPECT_THAT(out, HasSubstr("no\\x0away"));

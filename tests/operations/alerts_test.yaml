@@ -287,7 +287,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: queen, queue: orders, reason: source_crashed, severity: warning}
             exp_annotations:
-              summary: The candidate source of orders has died or is late.
+              summary: The candidate source of orders has died, is late or offers no jobs.
               description: Its order does not apply meanwhile. Run `queenctl candidates` to see the plugin and the call.
       - eval_time: 1m
         alertname: QueenExperimentStopped

@@ -1,7 +1,9 @@
 """Vendors' plugins in a real broker: one that chooses workers, and one that is faulty."""
 import json
 import os
+import shutil
 import signal
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
@@ -44,6 +46,20 @@ class Plugins(Scenario):
             f"plugins: {json.dumps(plugins)}\ncandidates: {{routes: {json.dumps(routes)}}}")
         self.create_queue(keyed=True)
 
+    def route(self, path, config="", isolate=True, keyed=True, **options):
+        """Makes a vendor's source the default, and leaves the shipped ones loaded."""
+        plugins = [{"name": "vendor", "path": str(path), "isolate": isolate, "options": options}]
+        self.broker = self.second_broker(
+            f"extra_plugins: {json.dumps(plugins)}\ncandidates: {{default: vendor}}\n{config}")
+        self.create_queue(keyed=keyed)
+
+    def messages_by(self, name):
+        sources = self.broker.call("system/candidates")["sources"]
+        return next(each["cost"]["messages"] for each in sources if each["name"] == name)
+
+    def poll(self, query="wait=true&timeout=100"):
+        return self.broker.call(f"pop/queue/{self.escaped_queue}?autoAck=true&{query}").get("messages", [])
+
     def deliver(self):
         self.broker.enqueue(self.queue, steps([1]))
         self.assertTrue(self.broker.take(self.queue))
@@ -58,6 +74,53 @@ class Plugins(Scenario):
         self.assertRegex(message, f"The source is vendor.*{failure}")
         self.assertRegex(self.broker.log(), f"vendor.*{failure}")
         self.assertRegex(self.broker.ctl("candidates").stdout, f"last failure of vendor: it {failure}")
+
+    def test_a_shipped_source_serves_while_the_queues_own_is_dead(self):
+        self.route(os.environ["QUEEN_MOODY_PLUGIN"], at_peek="crash")
+        eventually(lambda: self.deliver() or self.messages_by("fairshare"))
+        self.assertEqual(self.messages_by("hotlist"), 0)
+        self.queue += "-without-keys"
+        self.create_queue()
+        eventually(lambda: self.deliver() or self.messages_by("hotlist"))
+
+    def test_a_shipped_source_serves_while_the_queues_own_is_paused(self):
+        self.route(os.environ["QUEEN_UNFAIR_PLUGIN"], isolate=False, slow=True)
+        eventually(lambda: self.deliver() or self.messages_by("fairshare"))
+        self.assertTrue(self.messages_of("source_paused"))
+
+    def test_a_source_whose_calls_are_in_time_is_late_if_pops_queue_up_for_it(self):
+        self.route(os.environ["QUEEN_MOODY_PLUGIN"], at_peek="nap")
+        with ThreadPoolExecutor(20) as pool:
+            def is_late():
+                list(pool.map(lambda _: self.poll(), range(20)))
+                return self.messages_of("source_late")
+
+            self.assertIn("The source is vendor.", eventually(is_late)[0])
+        eventually(lambda: self.vendor()["process"] == "running")
+        self.assertEqual(self.vendor()["faults"].get("died", 0), 0)
+
+    def test_a_source_that_offers_no_waiting_job_is_a_condition(self):
+        self.route(os.environ["QUEEN_MOODY_PLUGIN"], "pop: {starvation_limit: 1s}")
+        self.poll()
+        self.deliver()
+        self.assertIn("The source is vendor.", self.messages_of("source_stuck")[0])
+
+    def test_slow_consumers_do_not_make_a_source_stuck(self):
+        self.route(os.environ["QUEEN_UNFAIR_PLUGIN"], "pop: {starvation_limit: 1s}")
+        self.broker.enqueue(self.queue, steps([0]), "slow")
+        self.broker.enqueue(self.queue, steps(range(1000)), "busy")
+        eventually(lambda: [each for each in self.poll("batch=1") if each["partition"] == "slow"])
+        self.assertGreater(self.vendor()["starved"], 0)
+        self.assertEqual(self.messages_of("source_stuck"), [])
+
+    def test_writing_into_the_file_of_a_loaded_plugin_harms_nothing(self):
+        path = Path(shutil.copy(os.environ["QUEEN_UNFAIR_PLUGIN"], self.broker.folder / "vendor.so"))
+        self.route(path, isolate=False)
+        path.write_bytes(b"")
+        self.deliver()
+        shutil.copyfile(os.environ["QUEEN_UNFAIR_PLUGIN"], path)
+        self.assertIn("plugins.vendor.build", self.broker.ctl("reload").stdout)
+        self.deliver()
 
     def test_the_other_arm_serves_while_a_canary_is_late(self):
         self.load_split({"percent": 100})

@@ -33,10 +33,10 @@ std::string_view to_string(SourceCounters::Claim claim) noexcept;
 /// @thread as the source's
 class CountedSource final : public plugin::CandidateSource {
 public:
-    explicit CountedSource(SourcePtr source, std::shared_ptr<const SourceHealth> health = nullptr)
+    explicit CountedSource(SourcePtr source, std::shared_ptr<SourceHealth> health = nullptr)
         : source_(std::move(source)), health_(std::move(health)) {}
     /// Null unless the source is isolated.
-    const SourceHealth* health() const noexcept { return health_.get(); }
+    SourceHealth* health() const noexcept { return health_.get(); }
     std::uint64_t deaths() const noexcept { return health_ ? health_->deaths() : 0; }
     const SourceCounters& counters() const noexcept { return counters_; }
     void count_starved(std::size_t partitions) noexcept { counters_.starved.add(partitions); }
@@ -95,7 +95,7 @@ public:
 
 private:
     const SourcePtr source_;
-    const std::shared_ptr<const SourceHealth> health_;
+    const std::shared_ptr<SourceHealth> health_;
     SourceCounters counters_;
     PopCost cost_;
 };

@@ -24,6 +24,12 @@ const ServingPtr& named(const Sources::Table& table, std::string_view name) {
     return *found;
 }
 
+ServingPtr polled(ServingPtr serving) {
+    serving->cost.polls.add();
+    serving->counted.cost().polls.add();
+    return serving;
+}
+
 ServingPtr make_unsplit(const Sources::Entry& entry, const Sources::Table& old) {
     for (const auto& serving : old.unsplit) {
         if (serving->name == entry.name && serving->counted.wraps(entry.source)) {
@@ -182,10 +188,20 @@ std::shared_ptr<const Sources::Table> Sources::table() const {
 }
 
 ServingPtr Sources::serving(const plugin::Scope& scope, bool keyed) const {
-    ServingPtr chosen = choose(*table(), scope.queue, keyed);
-    chosen->cost.polls.add();
-    chosen->counted.cost().polls.add();
-    return chosen;
+    return polled(choose(*table(), scope.queue, keyed));
+}
+
+ServingPtr Sources::stand_in(const Serving& failed, bool keyed) const {
+    if (failed.is_compared() && failed.other_arm->state() == SourceHealth::State::running) {
+        return polled(failed.other_arm);
+    }
+    const auto current = table();
+    const std::string_view id = keyed ? "queen.fairshare" : "queen.hotlist";
+    // Only the first instance inside the broker stands in, so a pop never goes round in a circle.
+    const auto shipped = std::ranges::find_if(
+        current->entries, [id](const Entry& entry) { return entry.id == id && !entry.health; });
+    const bool can_serve = shipped != current->entries.end() && shipped->source != failed.source;
+    return can_serve ? polled(named(*current, shipped->name)) : nullptr;
 }
 
 Sources::Entry Sources::entry_for(const plugin::Queue& queue, bool keyed) const {

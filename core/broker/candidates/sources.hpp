@@ -85,8 +85,9 @@ public:
         SourcePtr source;
         std::string library{};                                      ///< the name of its file
         std::vector<std::pair<std::string, std::string>> options{}; ///< as configured
-        std::shared_ptr<const SourceHealth> health{};               ///< null unless it is isolated
+        std::shared_ptr<SourceHealth> health{};               ///< null unless it is isolated
         std::string content{}; ///< a digest of its library and options
+        std::string id{};      ///< of the plugin, such as "queen.hotlist"
     };
     struct Route {
         std::string queue, tenant;
@@ -125,6 +126,10 @@ public:
 
     /// Chooses the source for one attempt of a pop, and counts the attempt. Never null.
     ServingPtr serving(const plugin::Scope& scope, bool keyed = false) const;
+    /// The source that serves an attempt while `failed` is dead, late or paused: the other arm of
+    /// its split, or else the shipped default for such a queue. Counts the attempt.
+    /// @return null if there is none, and the database must scan
+    ServingPtr stand_in(const Serving& failed, bool keyed) const;
     /// The source that a pop of the queue would get now.
     Entry entry_for(const plugin::Queue& queue, bool keyed) const;
     /// Gives the queue's experiment, if it has one, the time that some jobs have taken to finish.

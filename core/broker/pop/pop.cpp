@@ -260,6 +260,7 @@ Task<Result<Delivery>> Pop::pop(PopRequest request, std::stop_token client_gone)
 
 void Pop::close() {
     context_->parking.close();
+    context_->source_threads.close();
 }
 
 void Pop::configured(std::string_view tenant, std::string_view queue,

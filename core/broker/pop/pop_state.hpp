@@ -16,6 +16,7 @@
 #include "broker/pop/starvation_guard.hpp"
 #include "model/names.hpp"
 #include "model/uuid7.hpp"
+#include "broker/candidates/source_threads.hpp"
 
 #include <atomic>
 
@@ -48,6 +49,7 @@ struct PopContext : Pop::Services {
     KeyedQueues keyed_queues{database, clock};
     Uuid7 ids{};
     std::atomic<SteadyTime> next_warning{};
+    SourceThreads source_threads{}; ///< is last, because its threads use the other members
 };
 
 /// One pop, across its polls and until its response is sent.

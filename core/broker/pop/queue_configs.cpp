@@ -50,6 +50,18 @@ QueueTraits QueueConfigs::traits(const std::string& queue_key) const {
     return found == settings_.end() ? QueueTraits() : found->second.traits.value_or(QueueTraits());
 }
 
+std::vector<std::string> QueueConfigs::weighted() const {
+    std::vector<std::string> keys;
+    visit_in_slices(
+        mutex_, settings_, [&keys] { keys.clear(); },
+        [&keys](const auto& entry) {
+            if (entry.second.traits && entry.second.traits->weighted) {
+                keys.push_back(entry.first);
+            }
+        });
+    return keys;
+}
+
 void QueueConfigs::forget(const std::string& queue_key) {
     const std::lock_guard lock(mutex_);
     settings_.erase(queue_key);

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <unordered_map>
+#include <vector>
 
 namespace queen::broker {
 
@@ -35,6 +36,8 @@ public:
     Nanoseconds min_pop_wait(const std::string& queue_key) const;
     /// The last known ones, however old.
     QueueTraits traits(const std::string& queue_key) const;
+    /// The keys of the queues that are known to have weights.
+    std::vector<std::string> weighted() const;
     void forget(const std::string& queue_key);
     /// Adds the tenants of whose queues something is known. Locks for a part at a time.
     void add_holders(QueueHolders& holders) const;

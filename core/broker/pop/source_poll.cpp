@@ -39,11 +39,28 @@ public:
             if (!known_pending_) {
                 const auto hold =
                     !joined.registered && joined.has_queue ? hold_while_loading() : std::nullopt;
-                co_return hold ? *hold : nothing_taken();
+                if (hold) {
+                    co_return *hold;
+                }
+                co_return co_await nothing_taken();
             }
         }
+        co_return co_await poll_source();
+    }
 
-        plugin::Readiness ready = peek();
+    /// An ack would peek at the source, and must not wait for an isolated one.
+    void finish() const {
+        const bool may_peek = !traits_.unordered && !is_isolated();
+        gathering_.finish(may_peek ? serving_->source : nullptr);
+    }
+
+private:
+    using Turn = GroupWatch::Turn;
+    using Cause = StarvationGuard::Cause;
+    using Event = metrics::QueueEvent::Kind;
+
+    Polled poll_source() {
+        plugin::Readiness ready = co_await peek_and_choose_size();
         for (std::uint32_t round = 0; round < polling::kMaxRounds && pop.watch; ++round) {
             const bool idle =
                 ready.state == ReadyState::nothing || pop.watch->source_found_nothing();
@@ -52,16 +69,21 @@ public:
                 break;
             }
             const Cause cause = cause_of(overdue, idle);
+            const bool overlooked = has_overlooked(overdue, ready);
             QUEEN_TRY(auto result, claim_overdue(std::move(overdue), idle));
             if (result.partitions.empty() && result.full_for) {
-                co_return nothing_taken();
+                co_return co_await nothing_taken();
             }
             if (!result.partitions.empty()) {
                 serving_->counted.count_starved(result.partitions.size());
                 context.guard.served(*pop.watch, serving_->name, cause);
+                if (overlooked) {
+                    pop.watch->note_overlooked();
+                }
+                report_if_stuck();
                 co_return deliver(result, true);
             }
-            ready = peek();
+            ready = co_await peek_and_choose_size();
         }
 
         if (ready.state == ReadyState::nothing) {
@@ -90,39 +112,81 @@ public:
         co_return co_await claim_candidates();
     }
 
-    /// An ack would peek at the source, and must not wait for an isolated one.
-    void finish() const {
-        const bool may_peek = !traits_.unordered && serving_->counted.health() == nullptr;
-        gathering_.finish(may_peek ? serving_->source : nullptr);
-    }
-
-private:
-    using Turn = GroupWatch::Turn;
-    using Cause = StarvationGuard::Cause;
-
     /// A hold would leave a part of a limit unused. In a split, it would count against one arm.
     bool may_gather(const plugin::Readiness& ready) const {
         return !traits_.limited && !withholds_ && !serving_->is_compared() &&
                std::cmp_less_equal(ready.partitions, size.partitions);
     }
 
+    bool is_isolated() const { return serving_->counted.health() != nullptr; }
+
     void choose_source() {
-        serving_ = context.sources.serving(scope(), traits_.keyed);
-        source_ = serving_->source.get();
-        withholds_ = source_->withholds_partitions();
+        use(context.sources.serving(scope(), traits_.keyed));
         report_failure(*serving_);
         if (serving_->other_arm) {
             report_failure(*serving_->other_arm);
         }
     }
 
+    void use(ServingPtr serving) {
+        serving_ = std::move(serving);
+        source_ = serving_->source.get();
+        withholds_ = source_->withholds_partitions();
+    }
+
+    /// Turns to another source if the selection shows that this one is dead, late or paused.
+    bool use_stand_in() {
+        const bool has_failed = selection_->paused() || (selection_->pick() == Pick::scan &&
+                                serving_->state() != SourceHealth::State::running);
+        ServingPtr other = has_failed ? context.sources.stand_in(*serving_, traits_.keyed) : nullptr;
+        if (!other) {
+            return false;
+        }
+        selection_.reset();
+        keys_.reset();
+        use(std::move(other));
+        stands_in_ = true;
+        source_was_cold_ = false;
+        round_ = 0;
+        return true;
+    }
+
+    /// Precedes every call that has a result, because an isolated source makes its caller wait.
+    Task<> reach_source() {
+        if (SourceHealth* health = serving_->counted.health()) {
+            const SteadyTime since = context.clock.now();
+            co_await context.source_threads.enter(serving_->name);
+            if (context.clock.now() - since > health->timeout()) {
+                health->set_late();
+            }
+        }
+    }
+
+    void report(Event kind, const std::string& source, const std::string& detail = {}) const {
+        context.activity->events.add({request.tenant, request.queue, kind, source, detail});
+    }
+
     void report_failure(const Serving& serving) const {
-        using enum metrics::QueueEvent::Kind;
         const SourceHealth* health = serving.counted.health();
         if (const auto failure = health != nullptr ? health->recent_failure() : std::nullopt) {
-            context.activity->events.add({request.tenant, request.queue,
-                                          failure->is_death ? source_crashed : source_late,
-                                          serving.name, "it " + failure->text});
+            report(failure->is_death ? Event::source_crashed : Event::source_late, serving.name,
+                   "it " + failure->text);
+        }
+    }
+
+    /// Whether the source has failed to offer these partitions. Slow consumers also leave some
+    /// overdue, but the source then has candidates.
+    bool has_overlooked(const std::vector<GroupWatch::Overdue>& overdue,
+                        const plugin::Readiness& ready) const {
+        return (ready.state == ReadyState::nothing || pop.watch->source_failed_recently()) &&
+               serving_->state() == SourceHealth::State::running &&
+               std::ranges::none_of(overdue, &GroupWatch::Overdue::withheld);
+    }
+
+    /// Follows each delivery that has bypassed the source.
+    void report_if_stuck() const {
+        if (pop.watch && pop.watch->source_is_stuck()) {
+            report(Event::source_stuck, serving_->name);
         }
     }
 
@@ -138,7 +202,7 @@ private:
     /// queue's traits, on which the choice of the source depends.
     Task<Result<ClaimResult>> register_group() {
         context.activity->pop.first_contacts.add();
-        source_is_new_ = !known_pending_; // a discovery has registered the group before
+        group_is_new_ = !known_pending_; // a discovery has registered the group before
         choose_size({}, conflates_);
         QUEEN_TRY(auto result, claim_by_scan(scan_terms(), Scan::queues));
         record(result, Pick::scan);
@@ -148,7 +212,11 @@ private:
     /// Asks the source for candidates and claims among them, until a claim takes something.
     Polled claim_candidates() {
         for (; round_ < polling::kMaxRounds; ++round_) {
+            co_await reach_source();
             select();
+            if (use_stand_in()) {
+                co_return co_await poll_source();
+            }
             if (keys_ && keys_->has_recounts()) {
                 co_await keys_->report_recounts(context.database, *source_, scope(), deadline());
             }
@@ -162,23 +230,22 @@ private:
             if (selection_->pick() == Pick::none || selection_->names().empty()) {
                 selection_.reset();
                 note_selection(false);
-                co_return co_await without_candidates(source_->peek(scope()));
+                co_return co_await without_candidates(co_await peek());
             }
             context.shared.offered(scope(), selection_->names(), !selection_->counts().empty());
             QUEEN_TRY(auto result,
                       claim_among(selection_->names(), selected_terms(), selected_counts()));
             record(result, Pick::names);
-            if (result.full_for) {
-                co_return result.partitions.empty() ? nothing_taken() : deliver(result, true);
+            if (result.partitions.empty() && result.full_for) {
+                co_return co_await nothing_taken();
             }
             if (result.partitions.empty()) {
                 continue;
             }
-            if (withholds_) { // the next pop finds out when it has to wake
-                note_delivery();
+            if (result.full_for || withholds_) { // the next pop finds out when it has to wake
                 co_return deliver(result, true);
             }
-            if (!known_pending_ || !source_is_new_ || reached_a_limit(result)) {
+            if (!known_pending_ || !(group_is_new_ || source_was_cold_) || reached_a_limit(result)) {
                 co_return deliver(result, more_is_ready(true));
             }
             // A source that is new to the group may know only a part of its backlog.
@@ -189,9 +256,9 @@ private:
             co_return co_await scan(Scan::full);
         }
         if (request.wait && !source_distrusted()) {
-            co_return nothing_taken();
+            co_return co_await nothing_taken();
         }
-        co_return co_await without_candidates(source_->peek(scope()));
+        co_return co_await without_candidates(co_await peek());
     }
 
     void select() {
@@ -201,9 +268,7 @@ private:
         }
         selection_.emplace(serving_->source, wanted);
         if (selection_->paused()) {
-            context.activity->events.add({request.tenant, request.queue,
-                                          metrics::QueueEvent::Kind::source_paused,
-                                          serving_->name});
+            report(Event::source_paused, serving_->name);
         }
     }
 
@@ -223,10 +288,11 @@ private:
         const bool source_asked = selection_.has_value();
         record(result, Pick::scan);
         if (result.partitions.empty()) {
-            co_return nothing_taken();
+            co_return co_await nothing_taken();
         }
         if (!source_asked) { // the source did not know of these messages, and there may be more
             context.probe.found(request);
+            report_if_stuck();
         }
         co_return deliver(result, more_is_ready(reached_a_limit(result)));
     }
@@ -244,8 +310,7 @@ private:
                                 .source_idle = ready.state == ReadyState::nothing};
         if (withholds_ && !source_distrusted()) {
             if (ready.next_due != SteadyTime::max()) {
-                context.activity->events.add({request.tenant, request.queue,
-                                              metrics::QueueEvent::Kind::throttled, request.group,
+                context.activity->events.add({request.tenant, request.queue, Event::throttled, request.group,
                                               serving_->name});
             }
             co_return empty;
@@ -333,11 +398,16 @@ private:
         return context.probe.pending(request, recent_only);
     }
 
-    plugin::Readiness peek() {
-        const auto ready = source_->peek(scope());
-        source_is_new_ |= ready.state == ReadyState::cold;
+    Task<plugin::Readiness> peek() {
+        co_await reach_source();
+        co_return source_->peek(scope());
+    }
+
+    Task<plugin::Readiness> peek_and_choose_size() {
+        const auto ready = co_await peek();
+        source_was_cold_ |= ready.state == ReadyState::cold;
         choose_size(ready, conflates_ || traits_.keyed);
-        return ready;
+        co_return ready;
     }
 
     /// The size of the batch that is ready, if the source counts it.
@@ -370,12 +440,12 @@ private:
                 .labels = {request.consumer_labels}};
     }
 
-    PollOutcome nothing_taken() const {
+    Polled nothing_taken() {
         if (const auto parked = wait_for_room()) {
-            return *parked;
+            co_return *parked;
         }
-        const auto ready = source_->peek(scope());
-        return {.next_due = ready.state == ReadyState::ready
+        const auto ready = co_await peek();
+        co_return PollOutcome{.next_due = ready.state == ReadyState::ready
                                 ? context.clock.now() + polling::kRetryPause
                                 : ready.next_due};
     }
@@ -389,9 +459,11 @@ private:
         }
         if (selection_ && result.traits && result.traits->weighted &&
             result.traits->keyed == traits_.keyed && !selection_->uses_weights() &&
-            !selection_->paused()) {
-            context.activity->events.add(
-                {request.tenant, request.queue, metrics::QueueEvent::Kind::weights_ignored});
+            !selection_->paused() && !stands_in_) {
+            report(Event::weights_ignored, serving_->name);
+        }
+        if (selection_ && pop.watch && !result.partitions.empty()) {
+            pop.watch->note_delivery(context.clock.now());
         }
         if (selection_) {
             note_selection(!result.partitions.empty() || result.full_for ||
@@ -414,20 +486,18 @@ private:
         }
     }
 
-    void note_delivery() const {
-        if (pop.watch) {
-            pop.watch->note_delivery(context.clock.now());
-        }
-    }
-
     /// A source that withholds is often idle on purpose, so it is trusted while it delivers at all.
     bool source_distrusted() const {
         return pop.watch && pop.watch->source_distrusted() &&
                !(withholds_ && pop.watch->source_delivers());
     }
 
+    /// A delivery does not wait for an isolated source. The pop that it wakes asks that instead.
     /// @param guess the result if the source does not know
     bool more_is_ready(bool guess) const {
+        if (is_isolated()) {
+            return true;
+        }
         const auto state = source_->peek(scope()).state;
         return state == ReadyState::ready || (state != ReadyState::nothing && guess);
     }
@@ -461,7 +531,9 @@ private:
     std::uint32_t round_ = 0;
     bool conflates_ = false;
     bool probed_ = false;
-    bool source_is_new_ = false; ///< to the group
+    bool group_is_new_ = false;
+    bool source_was_cold_ = false;
+    bool stands_in_ = false; ///< `serving_` serves in place of the queue's own source
     bool known_pending_; ///< the database has just found messages, whatever the source reports
 };
 

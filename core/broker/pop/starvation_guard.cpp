@@ -145,6 +145,9 @@ bool GroupWatch::record(AuditPage page) {
     if (source_delivers()) {
         ++quiet_audits_;
     }
+    if (source_failed_recently()) {
+        ++audits_since_failure_;
+    }
     const std::lock_guard lock(mutex_);
     // In a large queue, a withheld partition returns only once per pass, and must keep its start.
     for (auto& [fingerprint, entry] : withheld_) {

@@ -77,15 +77,25 @@ public:
     /// A source that gave the latest poll nothing counts as idle, whatever it reports.
     void note_selection(bool useful) noexcept {
         found_nothing_.store(!useful, std::memory_order_relaxed);
+        if (!useful) {
+            audits_since_failure_.store(0, std::memory_order_relaxed);
+        }
     }
+    /// Whether it has given a poll nothing while the overdue partitions were already waiting.
+    bool source_failed_recently() const noexcept { return audits_since_failure_.load() < kQuiet; }
     bool source_found_nothing() const noexcept { return found_nothing_.load(); }
     /// Notes that the source's own candidates have delivered messages.
     void note_delivery(SteadyTime now) noexcept {
         quiet_audits_.store(0, std::memory_order_relaxed);
         delivered_at_.store(now, std::memory_order_relaxed);
+        is_stuck_.store(false, std::memory_order_relaxed);
     }
     /// Whether they have done so within the last two intervals.
     bool source_delivers() const noexcept { return quiet_audits_.load() < kQuiet; }
+    /// Notes the delivery of an overdue partition that the source should have offered.
+    void note_overlooked() noexcept { is_stuck_ = !source_delivers(); }
+    /// Whether only the guard delivers. That lasts until the source's own candidates do again.
+    bool source_is_stuck() const noexcept { return is_stuck_; }
 
 private:
     friend class StarvationGuard;
@@ -112,7 +122,8 @@ private:
     SteadyTime audited_at_{};
     std::atomic<int> distrusted_audits_{0};
     std::atomic<bool> found_nothing_{false};
-    std::atomic<int> quiet_audits_{kQuiet};
+    std::atomic<int> quiet_audits_{kQuiet}, audits_since_failure_{kQuiet};
+    std::atomic<bool> is_stuck_{false};
     std::atomic<SteadyTime> delivered_at_{SteadyTime::min()};
 
     std::mutex mutex_;

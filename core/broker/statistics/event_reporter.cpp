@@ -19,7 +19,7 @@ struct EventText {
     std::string_view kind, warning{};
 };
 /// By QueueEvent::Kind.
-constexpr std::array<EventText, 13> kEventTexts{{
+constexpr std::array<EventText, 14> kEventTexts{{
     {"polled"},
     {"throttled"},
     {"rejected", "pushes were rejected because the queue has reached maxPending"},
@@ -33,6 +33,7 @@ constexpr std::array<EventText, 13> kEventTexts{{
     {"source_error"},
     {"source_crashed"},
     {"source_late"},
+    {"source_stuck"},
 }};
 
 struct EventArgument {

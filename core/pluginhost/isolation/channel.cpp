@@ -46,7 +46,7 @@ bool Channel::ask(const std::function<void(Writer&)>& write,
     } catch (const ProtocolError&) {
         fault_ = "sent an invalid message";
     }
-    has_missed_ = true;
+    owes_reply_ = true;
     health_.set_late();
     sound_alarm();
     return false;
@@ -77,7 +77,15 @@ void Channel::receive_overdue(const std::function<void(Reader&)>& read) {
     const std::lock_guard turn(turn_);
     replies_.receive(socket_);
     if (auto reply = next_reply()) {
+        owes_reply_ = false;
         read(*reply);
+    }
+}
+
+void Channel::end_lateness() {
+    const std::lock_guard turn(turn_);
+    if (!owes_reply_) {
+        health_.set(SourceHealth::State::running);
     }
 }
 
@@ -95,7 +103,7 @@ void Channel::close() {
     std::string().swap(outbox_);
     sent_ = 0;
     is_blocked_ = false;
-    has_missed_ = false;
+    owes_reply_ = false;
     fault_ = nullptr;
 }
 

@@ -44,8 +44,8 @@ public:
     void flush();
     /// Whether the socket has not taken everything.
     bool is_blocked() const noexcept { return is_blocked_; }
-    /// Whether a reply has come too late since the last such call.
-    bool has_missed_a_reply() noexcept { return has_missed_.exchange(false); }
+    /// Lets a late source serve again if it owes no reply, because only its queue was too long.
+    void end_lateness();
     /// Why the child must be killed, or null.
     const char* fault() const noexcept { return fault_; }
     /// Passes the outstanding reply to `read` if it has arrived. @errors throws ProtocolError
@@ -64,11 +64,12 @@ private:
     SourceHealth& health_;
     const Limits& limits_;
     const Descriptor alarm_;
-    std::atomic<bool> is_blocked_{false}, has_missed_{false};
+    std::atomic<bool> is_blocked_{false};
     std::atomic<const char*> fault_{nullptr};
 
     std::timed_mutex turn_; ///< one question at a time
     Inbox replies_;
+    bool owes_reply_ = false;
 
     std::mutex mutex_;
     int socket_ = -1; ///< changes only under both locks

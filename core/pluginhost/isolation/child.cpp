@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 
 #include <csignal>
 #include <cstdio>
@@ -32,6 +33,14 @@ void prepare_process() {
     for (const int descriptor : {kCallsDescriptor, kEventsDescriptor, kLibraryDescriptor}) {
         ::fcntl(descriptor, F_SETFD, FD_CLOEXEC);
     }
+}
+
+/// The supervisor's check is too slow for a fast leak, for which the kernel may kill the broker's
+/// whole container. This limit also counts memory that is only reserved, so it is twice as high.
+void limit_allocations(std::uint64_t memory_bytes) {
+    const rlim_t bytes = status_bytes(::getpid(), "VmData") + 2 * memory_bytes;
+    const rlimit limit{bytes, bytes};
+    ::setrlimit(RLIMIT_DATA, &limit); // it fails only if the present limit is lower
 }
 
 /// Waits for calls until `due`. Returns false if the broker has closed the socket.
@@ -85,7 +94,8 @@ void run_as_child() {
         }
         greeting = calls.next();
     }
-    const auto [kind, path] = greeting->all<Kind, std::string>();
+    const auto [kind, path, memory_bytes] = greeting->all<Kind, std::string, std::uint64_t>();
+    limit_allocations(memory_bytes);
     const auto library = Library::load(Descriptor(kLibraryDescriptor), path);
     if (!library) {
         reply(library.error().message);
@@ -109,6 +119,8 @@ void enable(int argc, char** argv) {
         std::ignore = std::fflush(nullptr);
         std::_Exit(EXIT_SUCCESS); // the plugin's threads may still use its static objects
     }
+    // If the signal is ignored, as a launcher may leave it, the kernel discards a child's status.
+    std::ignore = std::signal(SIGCHLD, SIG_DFL);
     enabled = true;
 }
 

@@ -1,8 +1,9 @@
 // pluginhost/isolation/isolated_source.hpp - presents a source in a child process to the broker as
 // an ordinary CandidateSource.
 //
-// While the child is late or dead, the database selects the partitions. A source that withholds
-// partitions offers nothing instead while it is late, and for a while after its first death.
+// While the child is late or dead, it asks for a scan, and the pop turns to another source. A
+// source that withholds partitions offers nothing instead while it is late, and for a while after
+// its first death.
 #pragma once
 #include "pluginhost/instance.hpp"
 #include "pluginhost/isolation/supervisor.hpp"
@@ -23,7 +24,7 @@ public:
     /// Use create().
     IsolatedSource(Instance::Parts parts, const Limits& limits);
 
-    std::shared_ptr<const SourceHealth> health() const { return supervisor_.health(); }
+    std::shared_ptr<SourceHealth> health() const { return supervisor_.health(); }
     /// The sums over all children.
     GuardCounters counters();
 

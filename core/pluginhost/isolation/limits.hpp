@@ -8,7 +8,7 @@ namespace queen::pluginhost::isolation {
 
 /// The limits of an isolated source.
 struct Limits {
-    /// How long a worker thread waits for a reply. The source is late afterwards.
+    /// How long a pop waits for its turn, and then for each reply. The source is late afterwards.
     std::chrono::milliseconds reply_timeout{90};
     /// The limits below count the ticks of the supervisor, which stop while the broker is
     /// suspended.

@@ -41,13 +41,16 @@ void OutputLog::finish() {
 }
 
 void OutputLog::add_line() {
-    if (allowed_ > 0) {
-        --allowed_;
-        log_(one_line(line_));
+    add(QUEEN_LOG_INFO, one_line(std::exchange(line_, {})));
+}
+
+void OutputLog::add(queen_log_level level, std::string_view line) {
+    if (level == QUEEN_LOG_DEBUG || allowed_ > 0) {
+        allowed_ -= level == QUEEN_LOG_DEBUG ? 0 : 1;
+        log_(level, line);
     } else if (!std::exchange(drops_, true)) {
-        log_("the source prints too much, so some of its lines are dropped");
+        log_(QUEEN_LOG_INFO, "the source prints too much, so some of its lines are dropped");
     }
-    line_.clear();
 }
 
 } // namespace queen::pluginhost::isolation

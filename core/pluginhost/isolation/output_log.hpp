@@ -1,5 +1,7 @@
-// pluginhost/isolation/output_log.hpp - turns what a child prints into lines of the log.
+// pluginhost/isolation/output_log.hpp - writes what a child prints or logs to the log.
 #pragma once
+#include <queen/plugin/abi.h>
+
 #include <functional>
 #include <string>
 #include <string_view>
@@ -9,8 +11,12 @@ namespace queen::pluginhost::isolation {
 /// It drops the lines beyond a rate, so that a source that prints in a loop cannot fill the disk.
 class OutputLog {
 public:
-    explicit OutputLog(std::function<void(std::string_view)> log) : log_(std::move(log)) {}
+    using Log = std::function<void(queen_log_level, std::string_view)>;
 
+    explicit OutputLog(Log log) : log_(std::move(log)) {}
+
+    /// Debug lines do not count, because an operator has to ask for them.
+    void add(queen_log_level level, std::string_view line);
     /// Reads what a pipe has, without waiting.
     void read(int pipe);
     /// Allows some more lines.
@@ -24,7 +30,7 @@ private:
 
     void add_line();
 
-    const std::function<void(std::string_view)> log_;
+    const Log log_;
     std::string line_;
     int allowed_ = kBurst;
     bool drops_ = false;

@@ -99,6 +99,16 @@ pid_t spawn_child(std::string name, std::initializer_list<int> descriptors) {
 
 } // namespace
 
+std::uint64_t status_bytes(pid_t process, std::string_view field) {
+    std::ifstream status(formatted("/proc/{}/status", process));
+    for (std::string name, value; std::getline(status, name, ':') && std::getline(status, value);) {
+        if (name == field) {
+            return std::stoull(value) * 1024;
+        }
+    }
+    return 0;
+}
+
 void Unmap::operator()(CallRecord* record) const noexcept {
     ::munmap(record, sizeof *record);
 }
@@ -133,10 +143,7 @@ Process::~Process() {
 }
 
 std::uint64_t Process::resident_bytes() const {
-    std::uint64_t size = 0;
-    std::uint64_t resident = 0;
-    std::ifstream(formatted("/proc/{}/statm", pid_)) >> size >> resident;
-    return resident * static_cast<std::uint64_t>(::getpagesize());
+    return status_bytes(pid_, "RssAnon") + status_bytes(pid_, "RssShmem");
 }
 
 bool Process::has_ended() const {

@@ -20,6 +20,9 @@ struct Unmap {
 /// @errors throws std::system_error
 std::unique_ptr<CallRecord, Unmap> map_call_record(int descriptor);
 
+/// A size from a status file of /proc, such as "RssAnon". 0 if it is missing.
+std::uint64_t status_bytes(pid_t process, std::string_view field);
+
 /// This program's own executable as a child, with the descriptors of wire.hpp. It inherits no other
 /// descriptor, and only the variables that the dynamic loader and the sanitizers read.
 ///
@@ -37,6 +40,7 @@ public:
     /// Its standard output and error. Reading does not block.
     int output() const noexcept { return output_.get(); }
     const CallRecord& record() const noexcept { return *record_; }
+    /// Its anonymous and shared memory. The kernel can drop the pages of a mapped file.
     std::uint64_t resident_bytes() const;
     bool has_ended() const;
     /// Kills it and the processes that it has started, and waits for it. Call it at most once.

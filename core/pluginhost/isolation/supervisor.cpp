@@ -91,7 +91,7 @@ private:
         while (auto event = events_.next()) {
             if (const auto kind = event->get<Kind>(); kind == Kind::log) {
                 const auto [level, text] = event->all<std::int32_t, std::string_view>();
-                setup_.log(static_cast<queen_log_level>(
+                output_.add(static_cast<queen_log_level>(
                                std::clamp<std::int32_t>(level, QUEEN_LOG_ERROR, QUEEN_LOG_DEBUG)),
                            text);
             } else {
@@ -128,8 +128,11 @@ private:
         ++ticks_;
         output_.tick();
         const State state = health_.state();
-        const int stalled = stall_.tick(process_.record(), state != State::running);
-        if (channel_.has_missed_a_reply() || state == State::late ||
+        if (state == State::late) {
+            channel_.end_lateness();
+        }
+        const int stalled = stall_.tick(process_.record(), health_.state() != State::running);
+        if (health_.has_been_late() || state == State::late ||
             (state == State::running && stalled > 0)) {
             count_late_tick();
         } else if (state == State::running) {
@@ -199,7 +202,7 @@ private:
     Channel& channel_;
     Process process_{setup_.name, setup_.library};
     Inbox events_;
-    OutputLog output_{std::bind_front(setup_.log, QUEEN_LOG_INFO)};
+    OutputLog output_{setup_.log};
     Stall stall_;
     SteadyTime next_tick_ = current_time() + setup_.limits.tick;
     std::int64_t ticks_ = 0, good_ticks_ = 0;

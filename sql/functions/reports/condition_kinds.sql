@@ -46,19 +46,22 @@ LANGUAGE sql IMMUTABLE AS $$
     ('messages_unread', true, NULL, 'Entities have ended with messages that no job has received.',
      'Retry a dead job. Otherwise check the topics, and enqueue the job again, or delete it with its messages.'),
     ('weights_ignored', true, '2 minutes', 'The queue has weights, and its candidate source ignores them.',
-     'Give its tasks a key and let fairshare serve it, or remove the weights.'),
+     'Let fairshare serve the queue in place of that source, or remove the weights.'),
     ('source_paused', true, '2 minutes', 'The candidate source was paused for slow calls, so its order and the '
                                          'weights did not apply.', 'Read the broker''s log, and fix the plugin.'),
     ('source_error', true, '2 minutes', 'The candidate source could not decide about some keys, so they went last '
                                         'or got the default.', 'Fix the script or plugin, and reload.'),
     ('source_crashed', true, '2 minutes', 'The process of a candidate source has died. Until its restart, the other '
-                                          'arm of a split or PostgreSQL selects the jobs. If the source '
+                                          'arm of a split or a shipped source selects the jobs. If the source '
                                           'withholds jobs, they wait for up to 10 s first.',
      'Read the broker''s log. Fix the plugin and reload, or route the queue to another source.'),
     ('source_late', true, '2 minutes', 'A candidate source has been late for over a second. Meanwhile, the other '
-                                       'arm of a split or PostgreSQL selects the jobs. If the source withholds jobs '
-                                       'and is in no split, they wait.',
+                                       'arm of a split or a shipped source selects the jobs. If the source withholds '
+                                       'jobs and is in no split, they wait.',
      'Read the broker''s log. Make the call that it names faster, or give the broker more CPU.'),
+    ('source_stuck', true, '2 minutes', 'The candidate source offers none of the waiting jobs, so they start late, '
+                                        'and only because the broker overrides it.',
+     'Fix the plugin and reload, or route the queue to another source.'),
     ('experiment_stopped', true, NULL, 'The guard has stopped arm b of the queue''s route, so arm a serves alone.',
      'Correct the plugin or its options and reload, or remove the split. To try it again unchanged, run '
      'queenctl candidates lift with the route''s pattern.'),
@@ -79,4 +82,10 @@ LANGUAGE sql IMMUTABLE AS $$
                                      'rate limit.', NULL),
     ('delayed', false, NULL, 'delayedProcessing or windowBuffer is holding recent messages back.', NULL),
     ('scheduled', false, NULL, 'Timers or delayed messages have not fired yet.', NULL)) k
+$$;
+
+-- Whether an event of this kind has the name of a candidate source in place of a group.
+CREATE OR REPLACE FUNCTION queen._concerns_source(p_kind text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT starts_with(p_kind, 'source_') OR p_kind = 'weights_ignored'
 $$;

@@ -217,7 +217,7 @@ LANGUAGE sql STABLE AS $$
                nullif(e.consumer_group, ''), NULL, e.at, least(e.since, e.at)
         FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
         WHERE e.queue_id = q.id AND e.at > p_now - k.lasts AND e.kind NOT IN ('polled', 'unknown_task', 'code_error')
-          AND NOT starts_with(e.kind, 'source_')
+          AND NOT queen._concerns_source(e.kind)
           AND (e.kind <> 'expired' OR q.id NOT IN (SELECT l.queue_id FROM losses l))
           AND (e.kind <> 'throttled' OR s.backlog > s.processing + coalesce(w.backing_off, 0))) c
     UNION ALL
@@ -264,9 +264,12 @@ LANGUAGE sql STABLE AS $$
     FROM queen._orphaned_tasks(p_qids, p_now) o
     UNION ALL
     SELECT e.queue_id, e.kind, NULL, NULL, NULL, e.at, least(e.since, e.at),
-           concat(' The source is ', e.consumer_group, '.', ' Its error: ' || e.error), NULL, NULL
+           concat(' The source is ' || nullif(e.consumer_group, '') || '.', ' Its error: ' || e.error,
+                  (SELECT ' Weights need a keyed queue, so give its tasks a key.' FROM queen.queues q
+                   WHERE q.id = e.queue_id AND e.kind = 'weights_ignored' AND NOT q.keyed)),
+           NULL, NULL
     FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
-    WHERE e.queue_id = ANY (p_qids) AND e.at > p_now - k.lasts AND starts_with(e.kind, 'source_')
+    WHERE e.queue_id = ANY (p_qids) AND e.at > p_now - k.lasts AND queen._concerns_source(e.kind)
     UNION ALL
     SELECT s.queue_id, 'experiment_stopped', NULL, NULL, NULL, NULL, s.since, s.detail, NULL, NULL
     FROM queen._stopped_queues(p_qids, p_now) s

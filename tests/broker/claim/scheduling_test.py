@@ -153,3 +153,7 @@ class KeyedSource(Case):
                 broker.get(f"/pop/queue/{queue.name}", batch=1, wait="true")
         eventually(lambda: "weights_ignored" in routed.conditions())
         self.assertNotIn("weights_ignored", served.conditions())
+        conditions = broker.get(f"/resources/queues/{routed.name}/conditions")["conditions"]
+        [message] = [each["message"] for each in conditions if each["reason"] == "weights_ignored"]
+        self.assertRegex(message, r"The source is \w+\.$")
+        self.assertRegex(str(broker.post("/system/reload", {})["warnings"]), "ignores the weights of the queue .routed-")

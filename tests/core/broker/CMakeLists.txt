@@ -3,6 +3,7 @@ queen_test(broker_test LABELS unit
   SOURCES
     ack/ack_registry_test.cpp
     candidates/reseed_test.cpp
+    candidates/source_threads_test.cpp
     long_polling/queue_holders_test.cpp
     pop/consumers_test.cpp
     pop/fill_wait_test.cpp
