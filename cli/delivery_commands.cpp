@@ -2,6 +2,7 @@
 #include "cli/command.hpp"
 #include "cli/json_text.hpp"
 #include "cli/text_table.hpp"
+#include "cli/message_cells.hpp"
 
 #include <algorithm>
 #include <array>
@@ -59,9 +60,7 @@ Result<Exit> resume_queue(Session& session) {
 }
 
 Result<Exit> purge_queue(Session& session) {
-    return operate(session, "purge", [](json::Value response) {
-        return " is purged; messages deleted: " + to_plain(response["purged"]);
-    });
+    return operate(session, "purge", purge_summary);
 }
 
 Result<Exit> change_lease(Session& session) {

@@ -4,9 +4,14 @@
 #include "cli/safeguards.hpp"
 #include "cli/selection.hpp"
 #include "cli/text_table.hpp"
+#include "base/text/formatted.hpp"
+#include "base/text/text.hpp"
 
 #include <array>
 #include <ostream>
+#include <algorithm>
+#include <map>
+#include <ranges>
 
 namespace queen::ctl {
 namespace {
@@ -99,6 +104,36 @@ std::string replay_summary(json::Value root) {
                                  : "moved to " + place;
 }
 
+/// Sorts dead letters by their offsets, so that those of a partition return in their first order.
+Result<std::vector<std::string>> in_first_order(Session& session, std::vector<std::string> ids) {
+    constexpr std::size_t kIdsPerRequest = 1'000;
+    std::vector<std::string> valid; // the replay of any other reports its error
+    for (const std::string& id : ids) {
+        if (parse_uuid(id)) {
+            valid.push_back(json::quoted(id));
+        }
+    }
+    if (valid.size() < 2) {
+        return ids;
+    }
+    std::map<std::optional<Uuid>, std::int64_t> offsets;
+    for (const auto part : valid | std::views::chunk(kIdsPerRequest)) {
+        const std::string listed = joined(std::ranges::to<std::vector>(part), ",");
+        const auto reply = ask_quietly(session, "POST", "/api/v1/dlq/replay", {},
+                                       R"({"dryRun":true,"ids":[)" + listed + "]}");
+        if (!reply) {
+            return fail(reply.error());
+        }
+        const json::Value letters = reply->document.root()["deadLetters"];
+        for (std::size_t i = 0; i < letters.size(); ++i) {
+            offsets[parse_uuid(letters.at(i)["id"].string())] =
+                letters.at(i)["offset"].integer().value_or(0);
+        }
+    }
+    std::ranges::stable_sort(ids, {}, [&](const std::string& id) { return offsets[parse_uuid(id)]; });
+    return ids;
+}
+
 Result<Exit> remove(Session& session, const std::string& target, const Query& query) {
     const auto reply = ask(session, "DELETE", target, query);
     if (!reply) {
@@ -188,8 +223,12 @@ Result<Exit> dlq_replay(Session& session) {
     }
     warn_of_ignored_recipients(session);
     const std::string body = replay_body(arguments);
+    const auto ids = in_first_order(session, arguments.words());
+    if (!ids) {
+        return fail(ids.error());
+    }
     bool all = true;
-    for (const std::string& id : arguments.words()) {
+    for (const std::string& id : *ids) {
         const auto answer = client->call("POST", "/api/v1/dlq" + segment(id) + "/replay", {}, body);
         if (!answer) {
             return fail(answer.error());

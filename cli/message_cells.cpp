@@ -33,4 +33,10 @@ std::string deliveries_cell(json::Value message) {
     return text;
 }
 
+std::string purge_summary(json::Value response) {
+    const std::string workflows = to_plain(response["workflows"]);
+    return " is purged; messages deleted: " + to_plain(response["purged"]) +
+           (workflows.empty() ? "" : "; workflows ended: " + workflows);
+}
+
 } // namespace queen::ctl

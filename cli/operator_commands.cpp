@@ -2,6 +2,7 @@
 #include "cli/command.hpp"
 #include "cli/json_text.hpp"
 #include "cli/text_table.hpp"
+#include "cli/message_cells.hpp"
 
 #include <array>
 
@@ -363,8 +364,7 @@ Result<Exit> limits_purge(Session& session) {
         return fail(reply.error());
     }
     if (!session.json()) {
-        session.terminal.out << printable(key + " is purged; messages deleted: " +
-                                          to_plain(reply->document.root()["purged"]))
+        session.terminal.out << printable(key + purge_summary(reply->document.root()))
                              << "\n";
     }
     return Exit::ok;

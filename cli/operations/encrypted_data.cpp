@@ -65,7 +65,23 @@ constexpr std::array kEncryptedColumns{
                   where n.partition_id = s.partition_id and n.base_offset = s.base_offset
                     and q.id = n.queue_id limit 1),
                  'segment', s.blob
-          from queen.notice_segments s)sql"};
+          from queen.notice_segments s)sql",
+    R"sql(select 'errors', (select name from queen.queues where id = e.queue_id), 'envelope',
+                 convert_to(split_part(e.error, chr(1), -1), 'UTF8')
+          from (select queue_id, error from queen.log_dlq
+                union all
+                select j.queue_id, e ->> 'error' from queen.jobs j, jsonb_array_elements(j.errors) e
+                union all
+                select queue_id, error from queen.job_children
+                union all
+                select queue_id, facts ->> 'error' from queen.notices
+                union all
+                select k.queue_id, r.error
+                from (select partition_id, error from queen.log_runs
+                      union all
+                      select partition_id, last_error from queen.log_consumers) r
+                join queen.log_partition_keys k on k.id = r.partition_id) e
+          where starts_with(e.error, chr(1) || 'encrypted' || chr(1)))sql"};
 
 // Added to a sample, so that it has something of each encrypted queue. An old key has encrypted the
 // oldest data.

@@ -60,6 +60,7 @@
 #include "store/pool/disk_guard.hpp"
 #include "store/pool/executor.hpp"
 #include "store/pool/pooled_database.hpp"
+#include "broker/jobs/hidden_messages.hpp"
 
 #include <Poco/Logger.h>
 
@@ -127,6 +128,10 @@ Result<void> BrokerApp::Parts::open_network(const std::stop_token&) {
         *engine, *work_probe,
         [](const std::string& line) { Poco::Logger::get("queend").warning(line); },
         checks_job.token()));
+    if (engine->encryption.cipher() != nullptr) {
+        undecryptable_job.start(broker::retry_undecryptable(*engine, undecryptable_job.token()));
+    }
+    switch_changes_job.start(switches->follow(*work_probe, switch_changes_job.token()));
     peer_writes_job.start(peer_writes->run(peer_writes_job.token()));
     front->start();
     if (const auto errors = open_meshes(); !errors.empty()) {
@@ -200,6 +205,8 @@ void BrokerApp::stop(std::chrono::milliseconds grace) {
     parts.pending_limits_job.stop();
     parts.event_job.stop();
     parts.checks_job.stop();
+    parts.undecryptable_job.stop();
+    parts.switch_changes_job.stop();
     parts.cluster_shares_job.stop();
     parts.cluster_routes_job.stop();
     parts.peer_writes_job.stop();

@@ -196,6 +196,8 @@ struct BrokerApp::Parts {
     BackgroundJob event_job;
     std::unique_ptr<broker::WorkerReports> worker_reports;
     BackgroundJob checks_job;
+    BackgroundJob undecryptable_job;
+    BackgroundJob switch_changes_job;
     std::unique_ptr<broker::PeerWrites> peer_writes;
     BackgroundJob peer_writes_job;
     std::unique_ptr<broker::ClusterMetricsCache> cluster_metrics;

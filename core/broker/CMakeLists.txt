@@ -42,6 +42,8 @@ queen_library(broker
     fetch/fetch_response.cpp
     fetch/fetcher.cpp
     fetch/positions.cpp
+    jobs/errors.cpp
+    jobs/hidden_messages.cpp
     jobs/jobs.cpp
     jobs/queue_modes.cpp
     jobs/staged_jobs.cpp
@@ -79,6 +81,7 @@ queen_library(broker
     push/dedup_cache.cpp
     push/encryption.cpp
     push/flush_queue.cpp
+    push/freed_ids.cpp
     push/group_commit.cpp
     push/hash_window.cpp
     push/pending_limits.cpp

@@ -8,6 +8,7 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <openssl/rand.h>
 
 #include <algorithm>
@@ -150,6 +151,21 @@ Result<std::string> Cipher::open(std::string_view envelope) const {
         return not_opened("it was encrypted with another key or has been modified");
     }
     return payload;
+}
+
+std::string Cipher::digest(std::string_view text) const {
+    constexpr std::size_t kCharacters = 11;
+    const auto hmac = [](std::span<const unsigned char> key, std::string_view data) {
+        Key mac{};
+        const bool done = HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
+                               bytes_of(data), data.size(), mac.data(), nullptr) != nullptr;
+        QUEEN_ASSERT(done, "OpenSSL has HMAC-SHA-256");
+        return mac;
+    };
+    Key own_key = hmac(keys_.front(), "digest"); // the first key serves AES alone
+    const Key mac = hmac(own_key, text);
+    OPENSSL_cleanse(own_key.data(), own_key.size());
+    return to_base64(std::string(mac.begin(), mac.end())).substr(0, kCharacters);
 }
 
 Result<std::string_view> decrypt(std::string_view stored, bool encrypted, const Cipher* cipher,

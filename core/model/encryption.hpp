@@ -40,6 +40,8 @@ public:
     /// The payload of an envelope.
     /// @errors corrupt: not an envelope, encrypted with an unknown key, or modified
     Result<std::string> open(std::string_view envelope) const;
+    /// Eleven characters that are equal for equal texts, and tell nothing else without the key.
+    std::string digest(std::string_view text) const;
 
 private:
     using Key = std::array<unsigned char, 32>;

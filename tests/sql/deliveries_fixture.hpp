@@ -120,7 +120,8 @@ protected:
         SqlArg next = nullptr;
         do {
             const auto step =
-                sql.query("select * from queen.purge_queue_step_v1($1, 'q', $2, $3, $4)",
+                sql.query("select messages, until, next "
+"from queen.purge_step($1, 'q', $2, $3, $4)",
                           {kTenant, until, next, rows_per_step});
             messages += step.integer(0, 0);
             until = step.get(0, 1);

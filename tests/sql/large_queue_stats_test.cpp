@@ -249,7 +249,7 @@ TEST_F(ChangedPartitions, RandomChangesGiveTheStatisticsOfAFullCount) {
                       {group, false, "2030-01-01Z"});
         } else if (kind == 10) {
             sql.script(any(2) == 0
-                           ? "select queen.purge_queue_step_v1(tests.tenant(), 'q', null, null)"
+                           ? "select queen.purge_step(tests.tenant(), 'q', null, null)"
                            : "select queen.log_delete_consumer_group_v1('g1')");
         } else if (kind == 11) {
             sql.script("delete from queen.log_dlq");

@@ -1,6 +1,7 @@
 #include "broker/analytics/reports.hpp"
 
 #include "store/database.hpp"
+#include "broker/jobs/errors.hpp"
 
 namespace queen::broker {
 namespace {
@@ -93,7 +94,7 @@ Bound<Json> statement_for(ReportKind kind, Tenant tenant, const ReportQuery& que
 
 Task<Report> analytics_report(Engine& engine, std::string_view tenant, ReportKind kind,
                               const ReportQuery& query) {
-    return engine.database.run(statement_for(kind, tenant, query));
+    return decrypting_errors(engine, engine.database.run(statement_for(kind, tenant, query)));
 }
 
 Task<Result<bool>> prune_analytics(Database& database, std::chrono::milliseconds max_age,

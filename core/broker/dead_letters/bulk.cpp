@@ -1,6 +1,8 @@
 #include "broker/dead_letters/bulk.hpp"
 
 #include "store/database.hpp"
+#include "broker/jobs/errors.hpp"
+#include "broker/push/encryption.hpp"
 
 namespace queen::broker {
 namespace {
@@ -22,15 +24,25 @@ from queen.log_dlq_oldest_v3($1, $2, $3, $4, $5, $6, $7, $8, $9))sql",
 const Query<std::int64_t(Tenant, std::vector<Uuid>)> kDeleteLetters{
     "dlq_purge", "select queen.delete_dead_letters_v1($1, $2)" QUEEN_REPLICATED};
 
+Task<Result<OldestLetters>> find_oldest(Engine& engine, std::string_view tenant,
+                                        const DeadLetterPage& page) {
+    DeadLetterFilter filter{page.filter.queue};
+    QUEEN_TRY(filter.selection,
+              with_encrypted_matches(engine.database, engine.encryption.cipher(), tenant,
+                                     filter.queue, page.filter.selection));
+    const auto& after = page.after;
+    co_return co_await engine.database.run(
+        kOldest(tenant, filter, page.ids, page.limit, field_of(after, &ReplayKey::until),
+                field_of(after, &ReplayKey::stored_at), field_of(after, &ReplayKey::offset),
+                field_of(after, &ReplayKey::id)));
+}
+
 /// @param change takes the ids of the page
 template <class Change>
 Task<BulkResult> change_page(Engine& engine, std::string_view tenant, const DeadLetterPage& page,
                              Change change) {
     const auto& after = page.after;
-    const auto found = co_await engine.database.run(
-        kOldest(tenant, page.filter, page.ids, page.limit, field_of(after, &ReplayKey::until),
-                field_of(after, &ReplayKey::failed_at), field_of(after, &ReplayKey::offset),
-                field_of(after, &ReplayKey::id)));
+    const auto found = co_await find_oldest(engine, tenant, page);
     BulkResult result;
     if (found) {
         result = co_await change(found->ids);
@@ -59,6 +71,12 @@ Task<BulkResult> replay_dead_letters(Engine& engine, std::string_view tenant,
         engine, tenant, page, [&engine, tenant, &page, &recipients](const auto& ids) {
             return engine.replayer.replay_all(tenant, ids, recipients, page.ids.empty());
         });
+}
+
+Task<Result<std::vector<DeadLetter>>> letters_to_replay(Engine& engine, std::string_view tenant,
+                                                        const DeadLetterPage& page) {
+    QUEEN_TRY(const auto found, find_oldest(engine, tenant, page));
+    co_return co_await find_dead_letters(engine.database, tenant, found.ids, 0);
 }
 
 Task<BulkResult> delete_dead_letters(Engine& engine, std::string_view tenant,

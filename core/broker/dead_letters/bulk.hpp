@@ -22,4 +22,8 @@ Task<BulkResult> delete_dead_letters(Engine& engine, std::string_view tenant,
 Task<Result<std::int64_t>> purge_dead_letters(Engine& engine, std::string_view tenant,
                                               DeadLetterFilter filter);
 
+/// The dead letters that replay_dead_letters() would take, in its order and without their payloads.
+Task<Result<std::vector<DeadLetter>>> letters_to_replay(Engine& engine, std::string_view tenant,
+                                                        const DeadLetterPage& page);
+
 } // namespace queen::broker

@@ -10,6 +10,8 @@
 #include "model/headers.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"
+#include "broker/jobs/errors.hpp"
+#include "model/encrypted_error.hpp"
 
 #include <deque>
 
@@ -129,22 +131,35 @@ std::optional<TransactionRequest> redrive_of(const Exhausted& messages, const st
 Task<Result<void>> remove_exhausted(Database& database, Acks& acks, Transactions& transactions,
                                     const Cipher* cipher, Exhausted messages) {
     const ClaimedPartition& batch = messages.batch;
-    QUEEN_TRY(const Destination found,
+    QUEEN_TRY(Destination found,
               database.run(kDestination(messages.tenant, batch.queue, batch.partition_id,
                                         messages.group, exhausted_offsets(batch))));
+    bool was_encrypted = false;
+    for (std::string& error : found.errors) {
+        was_encrypted = was_encrypted || error.starts_with(kEncryptedError);
+        error = readable_error(error, cipher);
+    }
     const std::string target = found.redrive_queue.value_or("");
     Storage storage;
     auto redrive =
         target.empty() ? std::nullopt : redrive_of(messages, target, found.errors, cipher, storage);
     if (redrive) {
+        for (PushItem& push : redrive->pushes) { // its headers have the last error
+            push.always_encrypt = push.always_encrypt || (was_encrypted && cipher != nullptr);
+        }
         const auto moved = co_await transactions.run(*redrive);
         if (moved.verdict == TransactionResult::Verdict::committed) {
             co_return Result<void>();
         }
         co_return fail(moved.error);
     }
-    const AckRequest request{std::string(messages.tenant), std::string(messages.group),
+    AckRequest request{std::string(messages.tenant), std::string(messages.group),
                              acks_of(messages, AckStatus::dlq, found.errors, cipher)};
+    std::vector<AckItem*> items;
+    for (AckItem& item : request.items) {
+        items.push_back(&item);
+    }
+    QUEEN_CHECK(encrypt_errors(database, cipher, std::move(items)));
     const auto results = co_await acks.ack(request);
     for (const AckItemResult& result : results) {
         if (!result.success) {

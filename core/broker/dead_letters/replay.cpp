@@ -56,6 +56,38 @@ const Query<std::vector<MoveResult>(std::vector<ReplayedFrame>, std::vector<Segm
 from queen.log_dlq_move_v5($1, $2, $3, $4))sql" QUEEN_REPLICATED,
         {.growth = Growth::data}};
 
+const Query<std::vector<Uuid>(std::vector<Uuid> letters)> kParentsOfDeadChildren{
+    "parents_of_dead_children", "select * from queen.parents_of_dead_children($1)", kRead};
+
+/// Takes out the dead letters whose replay an operator has to ask for by their ids.
+Task<Result<void>> skip_doubtful(Database& database, std::vector<DeadLetter>& letters,
+                                 BulkResult& result) {
+    std::vector<Uuid> jobs;
+    for (const DeadLetter& letter : letters) {
+        if (letter.job_id) {
+            jobs.push_back(letter.id);
+        }
+    }
+    std::vector<Uuid> parents;
+    if (!jobs.empty()) {
+        QUEEN_TRY(parents, database.run(kParentsOfDeadChildren(jobs)));
+    }
+    std::erase_if(letters, [&](const DeadLetter& letter) {
+        const char* reason =
+            letter.group == kConflictGroup && letter.offset < Offset{0}
+                ? "its id belongs to a job of another task; replay it by its own id"
+            : std::ranges::contains(parents, letter.id)
+                ? "it has died of a child that is still dead; retry its children first, or retry "
+                  "this one job with children"
+                : nullptr;
+        if (reason != nullptr) {
+            result.skipped.emplace_back(letter.id, reason);
+        }
+        return reason != nullptr;
+    });
+    co_return {};
+}
+
 Result<void> check_replayable(std::string_view tenant, const DeadLetter& letter, const Replay& to) {
     if (letter.offset < Offset{0} && letter.group == "__timer__") {
         return fail(Errc::conflict,
@@ -386,7 +418,7 @@ Task<Replay> Replayer::replay_one(std::string_view tenant, DeadLetter letter, Re
 }
 
 Task<BulkResult> Replayer::replay_all(std::string_view tenant, std::span<const Uuid> ids,
-                                      Recipients recipients, bool skips_conflicts) {
+                                      Recipients recipients, bool skips_doubtful) {
     const ReplayTarget target{{}, {}, std::move(recipients)};
     BulkResult result;
     while (!ids.empty() && !result.error) {
@@ -400,15 +432,12 @@ Task<BulkResult> Replayer::replay_all(std::string_view tenant, std::span<const U
         const auto next = cut == letters->end() ? wanted.end() : std::ranges::find(wanted, cut->id);
         ids = ids.subspan(static_cast<std::size_t>(next - wanted.begin()));
         letters->erase(cut, letters->end());
-        std::erase_if(*letters, [&](const DeadLetter& letter) {
-            const bool skipped =
-                skips_conflicts && letter.group == kConflictGroup && letter.offset < Offset{0};
-            if (skipped) {
-                result.skipped.emplace_back(
-                    letter.id, "its id belongs to a job of another task; replay it by its own id");
+        if (skips_doubtful) {
+            if (const auto skipped = co_await skip_doubtful(database_, *letters, result); !skipped) {
+                result.error = skipped.error();
+                break;
             }
-            return skipped;
-        });
+        }
         Batch batch(*this, tenant, std::move(*letters), target);
         const auto replays = co_await batch.run();
         for (const Replay& one : replays) {

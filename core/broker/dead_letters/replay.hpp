@@ -81,9 +81,10 @@ public:
                                std::optional<Recipients> recipients);
     /// Replays dead letters in batches, in order. Stops at the first failure, so that a retry keeps
     /// the order.
-    /// @param skips_conflicts leaves the jobs that have lost their ids; see enqueue/conflicts.hpp
+    /// @param skips_doubtful leaves the jobs that have lost their ids (enqueue/conflicts.hpp), and
+    /// those that would die of a dead child again
     Task<BulkResult> replay_all(std::string_view tenant, std::span<const Uuid> ids,
-                                Recipients recipients, bool skips_conflicts = false);
+                                Recipients recipients, bool skips_doubtful = false);
 
 private:
     class Batch;

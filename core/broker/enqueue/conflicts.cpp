@@ -25,8 +25,15 @@ Task<Result<std::int64_t>> reject_duplicates(Database& database, Originals& orig
                                              std::span<const StagedDuplicate> staged) {
     std::vector<Duplicate> duplicates;
     duplicates.reserve(staged.size());
+    std::vector<RepeatedId> repeats;
     for (const StagedDuplicate& one : staged) {
         duplicates.push_back({one.tenant, &one.item, one.place});
+        repeats.push_back(
+            {one.tenant, &one.item, one.place.message ? one.place.message->offset : Offset{-1}});
+    }
+    QUEEN_TRY(const auto freed, free_ids(database, repeats));
+    if (!freed.empty()) { // all rows stay staged, and the next round sends them again
+        co_return 0;
     }
     const auto found = co_await originals.find(duplicates);
     std::vector<std::string> payloads(staged.size());

@@ -46,7 +46,8 @@ PushItem item_of(const StagingTarget& target, const StagedMessage& message) {
             .deduplicate = !message.transaction_id.empty(),
             .job = message.job,
             .debounce = message.debounce,
-            .at = message.deliver_at};
+            .at = message.deliver_at,
+            .first_sent = SystemClock::instance().now()}; // a purge deletes the staged rows
 }
 
 std::vector<PushItem> items_of(const StagingTarget& target,

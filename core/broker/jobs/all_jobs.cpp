@@ -6,6 +6,7 @@
 #include "model/argument_filter.hpp"
 #include "model/job_fields.hpp"
 #include "store/database.hpp"
+#include "model/encrypted_error.hpp"
 
 namespace queen::broker {
 namespace {
@@ -56,7 +57,7 @@ std::string write_listed_jobs(const std::vector<ListedJobRow>& rows, const JobPa
         const std::string task = row.task.value_or(content ? task_of(*content) : "");
         if (page.selection.task.value_or(task) == task) {
             out.raw(with_message(
-                *row.job, {task, content ? content->payload : "", payloads.transaction_id()}));
+                with_readable_errors(*row.job, cipher), {task, content ? content->payload : "", payloads.transaction_id()}));
             ++listed;
         }
         if (listed == page.limit || payloads.is_full()) {

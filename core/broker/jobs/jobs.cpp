@@ -10,6 +10,7 @@
 #include "broker/timers/timers.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"
+#include "model/encrypted_error.hpp"
 
 #include <algorithm>
 
@@ -80,6 +81,7 @@ const Query<bool()> kForgetStep{"forget_step", "select queen.forget_step_v1()"};
 
 /// A client would take a missing result for null, so only the other values may be left out.
 Result<std::string> with_values(Engine& engine, JobName job, JobRow row) {
+    row.json = with_readable_errors(std::move(row.json), engine.encryption.cipher());
     const auto add = [&row](std::string_view name, const std::string& value) {
         row.json.insert(row.json.size() - 1, ", \"" + std::string(name) + "\": " + value);
     };

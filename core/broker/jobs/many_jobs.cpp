@@ -7,6 +7,8 @@
 #include "broker/timers/timers.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"
+#include "broker/jobs/errors.hpp"
+#include "broker/push/encryption.hpp"
 
 namespace queen::broker {
 namespace {
@@ -55,6 +57,13 @@ Task<Result<R>> run_page(Engine& engine, const PageQuery<R, More...>& query, con
             .owned_by(page.tenant));
 }
 
+Task<Result<JobPage>> searching_errors(Engine& engine, JobPage page) {
+    QUEEN_TRY(page.selection,
+              with_encrypted_matches(engine.database, engine.encryption.cipher(), page.tenant,
+                                     std::string(page.queue), page.selection));
+    co_return std::move(page);
+}
+
 /// The filters that JobSelection lacks.
 OwnedJsonb more_filters(const JobPage& page) {
     const auto value = [](const OptionalText& text) { return text ? json::quoted(*text) : "null"; };
@@ -77,7 +86,7 @@ Task<Result<BulkResult>> change_some_jobs(Engine& engine, const JobPage& page,
         engine.timers.notify_driver_in({});
     }
     BulkResult result =
-        co_await engine.replayer.replay_all(page.tenant, changed->dead_letters, kFailedGroup);
+        co_await engine.replayer.replay_all(page.tenant, changed->dead_letters, kFailedGroup, true);
     result.changed += changed->count;
     result.next = result.error ? page.after : changed->next;
     co_return result;
@@ -86,20 +95,23 @@ Task<Result<BulkResult>> change_some_jobs(Engine& engine, const JobPage& page,
 } // namespace
 
 Task<Report> list_jobs(Engine& engine, const JobPage& page, bool count) {
-    return run_page(engine, kListJobs, page, count, more_filters(page));
+    QUEEN_TRY(const JobPage searched, searching_errors(engine, page));
+    co_return co_await decrypting_errors(
+        engine, run_page(engine, kListJobs, searched, count, more_filters(page)));
 }
 
 Task<Report> search_retrying(Engine& engine, const JobPage& page, bool count) {
-    return run_page(engine, kSearchRetrying, page, count);
+    QUEEN_TRY(const JobPage searched, searching_errors(engine, page));
+    co_return co_await decrypting_errors(engine, run_page(engine, kSearchRetrying, searched, count));
 }
 
 Task<Report> list_retrying(Engine& engine, const JobPage& page) {
-    return engine.database.run(kListRetrying(page.tenant, page.queue, page.limit));
+    return decrypting_errors(engine, engine.database.run(kListRetrying(page.tenant, page.queue, page.limit)));
 }
 
 Task<Result<BulkResult>> change_jobs(Engine& engine, const JobPage& page, std::string_view action) {
     constexpr std::int32_t kPerTransaction = 100; // keeps a cursor locked for some milliseconds
-    JobPage part = page;
+    QUEEN_TRY(JobPage part, searching_errors(engine, page));
     BulkResult total;
     for (std::int32_t left = page.limit; left > 0; left -= part.limit) {
         part.limit = std::min(left, kPerTransaction);
@@ -123,7 +135,8 @@ Task<Result<BulkResult>> change_jobs(Engine& engine, const JobPage& page, std::s
 }
 
 Task<Result<BulkResult>> run_retries(Engine& engine, const JobPage& page) {
-    QUEEN_TRY(auto released, run_page(engine, kRunRetries, page));
+    QUEEN_TRY(const JobPage searched, searching_errors(engine, page));
+    QUEEN_TRY(auto released, run_page(engine, kRunRetries, searched));
     if (!released) {
         co_return fail(Errc::not_found, "Queue not found");
     }
@@ -141,7 +154,7 @@ Task<Report> report_tasks(Engine& engine, std::string_view tenant, OptionalText 
 }
 
 Task<Report> report_failures(Engine& engine, std::string_view tenant, std::string_view queue) {
-    return engine.database.run(kReportFailures(tenant, queue));
+    return decrypting_errors(engine, engine.database.run(kReportFailures(tenant, queue)));
 }
 
 } // namespace queen::broker

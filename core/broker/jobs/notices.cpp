@@ -11,6 +11,7 @@
 #include "model/names.hpp"
 #include "model/segment.hpp"
 #include "store/database.hpp"
+#include "model/encrypted_error.hpp"
 
 #include <map>
 
@@ -68,8 +69,10 @@ FailedPayload payload_of(const Notice& notice, const std::optional<Decoded>& seg
 /// @return nullopt if the broker lacks a key; the notice then waits for a broker that has it
 std::optional<TimerOp> notice_timer(Engine& engine, const Notice& notice, FailedPayload failed) {
     const Cipher* cipher = engine.encryption.cipher();
-    const bool encrypts = failed.encrypted || notice.encrypts;
-    const auto facts = json::Document::parse(notice.facts);
+    const std::string readable = with_readable_errors(notice.facts, cipher);
+    const bool encrypts = failed.encrypted || notice.encrypts ||
+                          (cipher != nullptr && readable != notice.facts);
+    const auto facts = json::Document::parse(readable);
     const JobName job{notice.tenant, facts ? facts->root()["queue"].string() : "", {}};
     if (!decrypt_value(engine, job, failed.stored, failed.encrypted) ||
         (encrypts && cipher == nullptr)) {

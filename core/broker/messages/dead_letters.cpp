@@ -2,6 +2,7 @@
 
 #include "broker/messages/message_view.hpp"
 #include "store/database.hpp"
+#include "broker/jobs/errors.hpp"
 
 namespace queen::broker {
 namespace {
@@ -59,9 +60,12 @@ Task<Report> DeadLetterBrowser::list(std::string_view tenant, const DeadLetterFi
 
 Task<Report> DeadLetterBrowser::read_page(std::string_view tenant, const DeadLetterFilter& filter,
                                           const Page<DeadLetterKey>& page) {
+    DeadLetterFilter searched{filter.queue};
+    QUEEN_TRY(searched.selection,
+              with_encrypted_matches(database_, cipher_, tenant, filter.queue, filter.selection));
     QUEEN_TRY(const auto rows,
               database_.run(kDlqList(
-                  tenant, filter, field_of(page.after, &DeadLetterKey::failed_at),
+                  tenant, searched, field_of(page.after, &DeadLetterKey::failed_at),
                   field_of(page.after, &DeadLetterKey::id), page.limit, page.skip, kMaxPageBytes)));
     std::string body;
     json::Writer out(body);

@@ -4,6 +4,7 @@
 #include "broker/ack/ack.hpp"
 #include "broker/messages/message_queries.hpp"
 #include "store/database.hpp"
+#include "broker/jobs/errors.hpp"
 
 #include <span>
 
@@ -50,6 +51,7 @@ Task<Result<Offset>> dead_letter_message(Engine& engine, std::string_view tenant
     item.offset = found->offset;
     item.status = AckStatus::dlq;
     item.error = reason.empty() ? "dead-lettered by an operator" : std::move(reason);
+    QUEEN_CHECK(encrypt_errors(engine, std::vector{&item}));
     const auto results = co_await engine.acks.ack(request);
     if (const AckItemResult& result = results.front(); !result.success) {
         co_return fail(result.cause.value_or(Errc::conflict), result.error);

@@ -5,6 +5,7 @@
 #include "model/hash.hpp"
 #include "model/headers.hpp"
 #include "model/job_fields.hpp"
+#include "model/encrypted_error.hpp"
 
 namespace queen::broker {
 namespace {
@@ -81,9 +82,9 @@ void write_deliveries(json::Writer& out, const PartitionState& state, Offset off
     out.end_array();
 }
 
-void write_failure(json::Writer& out, const DeadLetter* letter) {
+void write_failure(json::Writer& out, const DeadLetter* letter, const Cipher* cipher) {
     out.key("errorMessage");
-    letter != nullptr && letter->error ? out.string(*letter->error) : out.null();
+    letter != nullptr && letter->error ? out.string(readable_error(*letter->error, cipher)) : out.null();
     out.key("retryCount").integer(letter != nullptr ? letter->retries : 0);
 }
 
@@ -114,7 +115,7 @@ void write_dead_letter(json::Writer& out, const DeadLetter& letter, const Cipher
         }
     }
     out.key("consumerGroup").string(letter.group).key("offset").integer(letter.offset.value());
-    write_failure(out, &letter);
+    write_failure(out, &letter, cipher);
     write_origin(out, frame);
     // In the Queen MQ API, both are the time of the failure.
     write_time(out, "createdAt", letter.failed_at);
@@ -179,7 +180,7 @@ std::string describe_message(const DescribedMessage& message,
     write_partition(out, state);
     out.key("offset").integer(message.offset.value());
     write_progress(out, progress);
-    write_failure(out, letter ? &*letter : nullptr);
+    write_failure(out, letter ? &*letter : nullptr, cipher);
     write_time(out, "leaseExpiresAt", progress.lease_expires_at);
     write_deliveries(out, state, message.offset);
     out.key("queueConfig").raw(found ? found->options : "{}");

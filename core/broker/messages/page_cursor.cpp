@@ -41,7 +41,7 @@ std::string write_cursor(const DeadLetterKey& key) {
 
 std::string write_cursor(const ReplayKey& key) {
     return formatted("{}.{}.{}", micros(key.until), key.offset.value(),
-                     write_cursor(DeadLetterKey{key.failed_at, key.id}));
+                     write_cursor(DeadLetterKey{key.stored_at, key.id}));
 }
 
 std::optional<MessageKey> read_message_cursor(std::string_view text) {

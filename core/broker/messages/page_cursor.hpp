@@ -24,12 +24,12 @@ struct DeadLetterKey {
     friend bool operator==(const DeadLetterKey&, const DeadLetterKey&) = default;
 };
 
-/// A position in a bulk replay, which runs in the order (failed_at, offset, id).
+/// A position in a bulk replay, which runs in the order (stored_at, offset, id).
 struct ReplayKey {
     /// When the replay began. Later failures are excluded, so that a replay ends even if consumers
     /// keep failing its messages.
     WallTime until{};
-    WallTime failed_at{};
+    WallTime stored_at{};
     Offset offset{-1};
     Uuid id;
 };

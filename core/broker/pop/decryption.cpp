@@ -81,6 +81,15 @@ std::vector<Offset> take_undeliverable(ClaimedPartition& batch) {
     return taken;
 }
 
+bool is_shared_and_unreadable(const ClaimedPartition& batch) {
+    return batch.mode == ClaimedPartition::Mode::shared &&
+           std::ranges::all_of(batch.segments, [](const ClaimedSegment& segment) {
+               return !segment.plaintexts.empty() &&
+                      std::ranges::none_of(segment.plaintexts,
+                                           [](const auto& text) { return text.has_value(); });
+           });
+}
+
 AckItem ack_of(const PopState& pop, const ClaimedPartition& batch, Offset offset,
                AckStatus status) {
     AckItem item;
@@ -115,12 +124,20 @@ Task<Result<void>> hold_back(const PopState& pop, ClaimedPartition& batch,
                                 request.group, false);
         co_return is_held ? Result<void>() : fail(Errc::transient, ack_errors::kLostLease);
     }
-    const auto time = context.held_back.add(held_back_scope(pop), context.clock.now());
+    // Only individual messages keep the mark by which a broker with their key finds them.
+    const bool is_marked = batch.mode != ClaimedPartition::Mode::cumulative;
+    const auto time = context.held_back.add(
+        {.queue_key = queue_key(request.tenant, batch.queue),
+         .scope = held_back_scope(pop),
+         .messages = is_marked ? std::ssize(offsets) : 1,
+         .longest = is_marked ? Nanoseconds(std::chrono::hours(1)) : std::chrono::minutes(1)},
+        context.clock.now());
     std::vector<AckItem> items;
     for (const Offset offset : offsets) {
         AckItem& item = items.emplace_back(ack_of(pop, batch, offset, AckStatus::postponed));
         item.delay = time;
         item.started = false;
+        item.undecryptable = true;
     }
     co_return co_await send_acks(pop, std::move(items));
 }
@@ -143,14 +160,22 @@ Task<Result<void>> settle_batch(const PopState& pop, ClaimedPartition& batch) {
         }
         QUEEN_CHECK(hold_back(pop, batch, offsets));
     }
-    if (!pop.request.auto_ack || !batch.lease_left || batch.segments.empty()) {
+    if (!(pop.request.auto_ack || pop.sweeps) || !batch.lease_left || batch.segments.empty()) {
         co_return {};
     }
     std::vector<AckItem> items;
     for (const ClaimedSegment& segment : batch.segments) {
         for (std::uint32_t i = 0; i < segment.take; ++i) {
-            items.push_back(ack_of(pop, batch, offset_in(segment, i), AckStatus::completed));
+            AckItem& item =
+                items.emplace_back(ack_of(pop, batch, offset_in(segment, i), AckStatus::completed));
+            if (pop.sweeps) {
+                item.status = AckStatus::postponed;
+                item.started = false;
+            }
         }
+    }
+    if (pop.sweeps) {
+        batch.segments.clear();
     }
     co_return co_await send_acks(pop, std::move(items));
 }
@@ -158,7 +183,7 @@ Task<Result<void>> settle_batch(const PopState& pop, ClaimedPartition& batch) {
 } // namespace
 
 bool decrypt_batches(PopState& pop) {
-    bool is_settled = true;
+    bool is_settled = !pop.sweeps || pop.partitions.empty();
     for (ClaimedPartition& batch : pop.partitions) {
         is_settled = is_settled && !(pop.request.auto_ack && batch.lease_left);
         for (ClaimedSegment& segment : batch.segments) {
@@ -169,6 +194,7 @@ bool decrypt_batches(PopState& pop) {
 }
 
 Task<Result<void>> settle_batches(PopState& pop) {
+    const bool sweeps_next = std::ranges::all_of(pop.partitions, is_shared_and_unreadable);
     Result<void> all;
     for (ClaimedPartition& batch : pop.partitions) {
         auto settled = co_await settle_batch(pop, batch);
@@ -179,6 +205,7 @@ Task<Result<void>> settle_batches(PopState& pop) {
     }
     std::erase_if(pop.partitions,
                   [](const ClaimedPartition& batch) { return batch.segments.empty(); });
+    pop.sweeps = sweeps_next;
     co_return all;
 }
 

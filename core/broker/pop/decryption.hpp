@@ -2,6 +2,9 @@
 //
 // A message that no key decrypts is postponed, which uses no delivery or retry. In an ordered
 // partition, so are the messages behind it.
+//
+// If a claim in an unordered queue has only such messages, the next one is a sweep. It takes a
+// large batch whatever the pop has asked for, and releases those that it can decrypt.
 #pragma once
 #include "broker/pop/pop_state.hpp"
 

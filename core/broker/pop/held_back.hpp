@@ -10,27 +10,41 @@
 
 namespace queen::broker {
 
-/// Remembers for which pops this broker has just hidden messages that it cannot decrypt, so that
-/// their empty result can name the cause.
+/// Remembers which messages this broker has hidden because it cannot decrypt them.
 ///
 /// Locks: `mutex_` is a leaf.
 /// @thread any
 class HeldBack {
 public:
-    /// Records one more hidden batch, and returns how long to hide it. That grows with the number
-    /// of hidden batches, so that pops have the time to reach the messages behind them.
-    std::chrono::milliseconds add(const std::string& scope, SteadyTime now);
+    struct Batch {
+        std::string queue_key;
+        std::string scope; ///< of the pops that would receive it
+        std::int64_t messages = 1;
+        Nanoseconds longest{}; ///< for which it may be hidden
+    };
+
+    /// Records a batch, and returns how long to hide it. That grows with the number of hidden
+    /// messages, so the broker spends the same small part of its time on any number of them.
+    std::chrono::milliseconds add(const Batch& batch, SteadyTime now);
     /// Whether contains() can be true for any scope. It takes no lock.
-    bool has_any(SteadyTime now) const { return now < last_end_.load() + kSlack; }
+    bool has_any(SteadyTime now) const { return now < last_reported_.load(); }
+    /// Whether messages of the scope are still hidden, for up to a minute after the last ones. An
+    /// empty pop can then name the cause.
     bool contains(const std::string& scope, SteadyTime now) const;
+    /// Whether this process has ever lacked a key for the queue. Its keys do not change.
+    bool lacks_key_of(const std::string& queue_key) const;
 
 private:
-    /// A message is visible again only after this broker's clock says so.
-    static constexpr std::chrono::milliseconds kSlack{500};
+    struct Scope {
+        std::multimap<SteadyTime, std::int64_t> batches; ///< their messages, by their end
+        std::int64_t messages = 0;
+        SteadyTime reported_until{};
+    };
 
     mutable std::mutex mutex_;
-    std::map<std::string, std::multiset<SteadyTime>> ends_; ///< no set is empty
-    std::atomic<SteadyTime> last_end_{SteadyTime::min()};
+    std::map<std::string, Scope> scopes_; ///< each has a batch
+    std::set<std::string> queues_;
+    std::atomic<SteadyTime> last_reported_{SteadyTime::min()};
 };
 
 } // namespace queen::broker

@@ -36,7 +36,7 @@ Polled poll_while_paused(PopState& pop) {
 }
 
 void Poll::choose_size(const std::optional<plugin::Readiness>& ready, bool conflates) {
-    if (request.autopilot) {
+    if (request.autopilot && !pop.sweeps) {
         size = broker::choose_size(size, *request.autopilot, ready, conflates);
         pop.info.chosen = size;
     }
@@ -45,7 +45,7 @@ void Poll::choose_size(const std::optional<plugin::Readiness>& ready, bool confl
 std::optional<PollOutcome> Poll::hold_for_fuller_batch(Nanoseconds time,
                                                        std::optional<std::uint64_t> ready) {
     const auto until =
-        request.wait ? pop.fill.until(time, size.batch, ready, context.clock.now()) : std::nullopt;
+        request.wait && !pop.sweeps ? pop.fill.until(time, size.batch, ready, context.clock.now()) : std::nullopt;
     if (!until) {
         return std::nullopt;
     }

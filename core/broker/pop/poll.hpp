@@ -23,7 +23,7 @@ class Poll {
 public:
     explicit Poll(PopState& state)
         : pop(state), context(state.context), request(state.request),
-          size{request.batch, request.partitions} {}
+          size(state.sweeps ? kSweep : PopSize{request.batch, request.partitions}) {}
 
     /// Chooses the batch size, if the client left that to the broker.
     void choose_size(const std::optional<plugin::Readiness>& ready, bool conflates);
@@ -70,6 +70,8 @@ public:
     SteadyTime claimed_at{}; ///< when the latest claim was sent
 
 private:
+    static constexpr PopSize kSweep{1'000, 100}; ///< a guess
+
     /// Runs a claim, and passes the queue's settings to the sources. Removes exhausted messages.
     Task<Result<ClaimResult>> claim(Task<Result<ClaimResult>> statement);
     Task<> remove_exhausted(const ClaimedPartition& batch);

@@ -86,6 +86,7 @@ Polled poll_once(PopState& pop, bool again) {
         release_memory(pop);
         outcome = co_await poll_past_exhausted(pop, again);
     }
+    pop.sweeps = false;
     if (!outcome) {
         warn_of_failure(pop, outcome.error());
     }
@@ -279,6 +280,10 @@ QueueConfigs& Pop::configs() noexcept {
 
 const Consumers& Pop::consumers() const noexcept {
     return context_->consumers;
+}
+
+const HeldBack& Pop::held_back() const noexcept {
+    return context_->held_back;
 }
 
 HeldMessages& Pop::held_messages() noexcept {

@@ -29,6 +29,7 @@ struct AckRequest;
 class Announcer;
 class ConsumerBatches;
 class Consumers;
+class HeldBack;
 class HeldMessages;
 class Parking;
 class Sources;
@@ -89,6 +90,7 @@ public:
     QueueConfigs& configs() noexcept;
     const Consumers& consumers() const noexcept;
     metrics::DeliveryLog& deliveries() noexcept;
+    const HeldBack& held_back() const noexcept;
     HeldMessages& held_messages() noexcept;
     const Sources& sources() const noexcept;
     /// Drops what is cached about a deleted queue.

@@ -90,6 +90,7 @@ struct PopState {
     Delivery::Info info;
     bool conflation_known = false;  ///< a claim has set the conflation flags of `info`
     bool removed_exhausted = false; ///< in this poll; other messages may have waited behind them
+    bool sweeps = false; ///< the next claim only sorts messages out; see decryption.hpp
     bool abandoned = false;         ///< the client left before anything was taken
 };
 

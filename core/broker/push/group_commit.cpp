@@ -10,6 +10,7 @@
 #include <map>
 #include <new>
 #include <utility>
+#include <algorithm>
 
 namespace queen::broker {
 namespace {
@@ -64,6 +65,22 @@ void remove_duplicates(FlushQueue::Flush& flush, FlushQueue::Segment& segment,
     if (left == frames) {
         fail_parts(flush, segment, kBadResult);
     }
+}
+
+std::vector<RepeatedId> repeats_in(const FlushQueue::Segment& segment, const PushOutcome& outcome) {
+    std::vector<RepeatedId> repeats;
+    auto repeat = outcome.repeats.begin();
+    std::size_t first_frame = 0;
+    for (const auto& part : segment.parts) {
+        const SegmentPacker::Part messages = part.messages();
+        for (; repeat != outcome.repeats.end() && repeat->frame < first_frame + part.size();
+             ++repeat) {
+            const std::size_t item = messages.group.items[repeat->frame - first_frame];
+            repeats.push_back({part.job->tenant(), &messages.items[item], repeat->first});
+        }
+        first_frame += part.size();
+    }
+    return repeats;
 }
 
 void count(metrics::Activity& activity, const PushRequest& request, const PushResults& results) {
@@ -132,10 +149,15 @@ Task<> GroupCommit::run(Flush flush) {
         if (outcomes) {
             std::size_t messages = 0;
             for (std::size_t i = 0; i < sent.size(); ++i) {
-                apply(flush, *partitions[i], sent[i], (*outcomes)[i]);
+                if ((*outcomes)[i].status != Status::duplicate) {
+                    apply(flush, *partitions[i], sent[i], (*outcomes)[i]);
+                }
                 messages += sent[i].count;
             }
             announce(sent, *outcomes);
+            if (std::ranges::contains(*outcomes, Status::duplicate, &PushOutcome::status)) {
+                co_await apply_duplicates(flush, partitions, sent, *outcomes);
+            }
             flush.permit.completed(messages);
         } else if (is_permanent(outcomes.error()) && sent.size() > 1) {
             const auto middle = partitions.begin() + std::ssize(partitions) / 2;
@@ -155,6 +177,35 @@ Task<> GroupCommit::run(Flush flush) {
     }
     if (suspended) { // otherwise the loop in start_flushes() is still running
         start_flushes();
+    }
+}
+
+/// A segment for which an id has been freed is sent again as it is, which keeps its order.
+Task<> GroupCommit::apply_duplicates(Flush& flush, const Partitions& partitions,
+                                     std::span<const PushSegment> sent,
+                                     std::span<const PushOutcome> outcomes) {
+    std::vector<RepeatedId> repeats;
+    std::vector<std::size_t> segment_of; ///< each of them
+    for (std::size_t i = 0; i < sent.size(); ++i) {
+        if (outcomes[i].status == Status::duplicate) {
+            repeats.append_range(repeats_in(partitions[i]->segment, outcomes[i]));
+            segment_of.resize(repeats.size(), i);
+        }
+    }
+    const auto freed = co_await with_.originals.free(repeats);
+    std::vector<bool> is_sent_again(sent.size());
+    for (const std::size_t position : freed.value_or(std::vector<std::size_t>())) {
+        is_sent_again[segment_of[position]] = true;
+    }
+    for (std::size_t i = 0; i < sent.size(); ++i) {
+        if (outcomes[i].status != Status::duplicate || is_sent_again[i]) {
+            continue;
+        }
+        if (freed) {
+            apply(flush, *partitions[i], sent[i], outcomes[i]);
+        } else {
+            retry_or_fail(flush, partitions[i]->segment, freed.error());
+        }
     }
 }
 

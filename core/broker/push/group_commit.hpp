@@ -50,6 +50,9 @@ private:
 
     void start_flushes();
     Task<> run(Flush flush);
+    Task<> apply_duplicates(Flush& flush, const Partitions& partitions,
+                            std::span<const PushSegment> sent,
+                            std::span<const PushOutcome> outcomes);
     std::vector<PushSegment> pack(Flush& flush, Partitions& partitions);
     void announce(std::span<const PushSegment> sent, std::span<const PushOutcome> outcomes) const;
     void apply(Flush& flush, Partition& partition, const PushSegment& sent,

@@ -2,6 +2,7 @@
 #pragma once
 #include "broker/push/push_request.hpp"
 #include "broker/segments.hpp"
+#include "broker/push/freed_ids.hpp"
 
 #include <optional>
 
@@ -45,6 +46,10 @@ public:
     /// One result for each duplicate. A failed read is an error only for a duplicate that names a
     /// task, because its producer must not take it for a repeat of that task.
     Task<std::vector<Result<Original>>> find(std::span<const Duplicate> duplicates);
+    /// See free_ids().
+    Task<Result<std::vector<std::size_t>>> free(std::span<const RepeatedId> repeats) {
+        return free_ids(database_, repeats);
+    }
 
 private:
     using Found = std::vector<Result<Original>>;

@@ -29,6 +29,8 @@ struct PushItem {
     JobFields job{};
     Debounce debounce{};
     std::optional<WallTime> at{}; ///< in place of `delay`
+    /// When its request was first sent. Without it, a job never takes an id; see freed_ids.hpp.
+    std::optional<SteadyTime> first_sent{};
 
     /// The payload with its headers and options, which `buffer` holds if there are any.
     /// @param all includes the options that the database keeps in its rows

@@ -19,7 +19,7 @@ struct PurgePosition {
 };
 
 struct PurgeStep {
-    std::int64_t messages;
+    Purged purged;
     PurgePosition position;
     ResumedCursors resumed;
 };
@@ -30,7 +30,7 @@ const Query<std::optional<PurgeStep>(Tenant, Text queue, PurgePosition,
                                      std::optional<std::string> key)>
     kPurgeQueue{"purge_queue",
                 "select s.*, queen.resumed_groups_v1($1, $2), p.* "
-                "from queen.purge_queue_step_v1($1, $2, $3, $4, p_key => $5) s, "
+                "from queen.purge_step($1, $2, $3, $4, p_key => $5) s, "
                 "queen.changed_partition_v1($1, $2, $5) p" QUEEN_REPLICATED,
                 {.limit = StatementClass::maintenance}};
 
@@ -57,16 +57,17 @@ Task<Result<void>> set_queue_paused(Engine& engine, std::string_view tenant, std
     co_return Result<void>();
 }
 
-Task<Result<std::int64_t>> purge_queue(Engine& engine, std::string_view tenant,
+Task<Result<Purged>> purge_queue(Engine& engine, std::string_view tenant,
                                        std::string_view queue, std::optional<std::string> key) {
-    std::int64_t messages = 0;
+    Purged purged;
     PurgePosition position;
     do {
         QUEEN_TRY(const auto step, engine.database.run(kPurgeQueue(tenant, queue, position, key)));
         if (!step) {
             co_return no_such_queue();
         }
-        messages += step->messages;
+        purged.messages += step->purged.messages;
+        purged.workflows += step->purged.workflows;
         position = step->position;
         if (key) {
             announce_resumed(engine, tenant, queue, key, step->resumed);
@@ -76,7 +77,7 @@ Task<Result<std::int64_t>> purge_queue(Engine& engine, std::string_view tenant,
     if (!key) {
         engine.announcer.forget(tenant, queue, {});
     }
-    co_return messages;
+    co_return purged;
 }
 
 } // namespace queen::broker

@@ -45,15 +45,13 @@ TransactionResult rejected(Verdict verdict, std::string text,
     return {.id = {}, .verdict = verdict, .error = {Errc::conflict, std::move(text), {}}};
 }
 
-TransactionResult duplicates(const Error& error, const PreparedTransaction& transaction) {
+TransactionResult duplicates(std::span<const RepeatedId> repeats) {
     std::vector<std::string> reasons;
-    for_each_detail(error, [&](Value repeat) {
-        const auto& group = transaction.layout.groups.at(position(repeat["s"]));
-        const auto& item = transaction.request.pushes[group.items.at(position(repeat["i"]))];
-        reasons.push_back("transactionId " + quoted_name(item.transaction_id) + " is at offset " +
-                          std::string(repeat["off"].raw_number()) + " of queue " +
-                          quoted_name(group.queue) + ", partition " + quoted_name(group.partition));
-    });
+    for (const auto& [tenant, item, first] : repeats) {
+        reasons.push_back("transactionId " + quoted_name(item->transaction_id) + " is at offset " +
+                          std::to_string(first.value()) + " of queue " + quoted_name(item->queue) +
+                          ", partition " + quoted_name(item->partition));
+    }
     return rejected(Verdict::duplicate, "QDUP: pushed before: ", reasons);
 }
 
@@ -106,10 +104,23 @@ FailedMessages::Wanted wanted_messages(const Error& error) {
     return wanted;
 }
 
+std::vector<RepeatedId> repeated_ids(const Error& error, const PreparedTransaction& transaction) {
+    std::vector<RepeatedId> repeats;
+    if (error.sqlstate == "23505" && error.message.starts_with("QDUP")) {
+        for_each_detail(error, [&](Value repeat) {
+            const auto& group = transaction.layout.groups.at(position(repeat["s"]));
+            repeats.push_back({transaction.request.tenant,
+                               &transaction.request.pushes[group.items.at(position(repeat["i"]))],
+                               Offset{repeat["off"].integer().value_or(-1)}});
+        });
+    }
+    return repeats;
+}
+
 TransactionResult rejection_of(Error error, const PreparedTransaction& transaction) {
     const std::string state = error.sqlstate;
-    if (state == "23505" && error.message.starts_with("QDUP")) {
-        return duplicates(error, transaction);
+    if (const auto repeats = repeated_ids(error, transaction); !repeats.empty()) {
+        return duplicates(repeats);
     }
     if (state == "QTXN0") {
         return rejected_acks(error, transaction.request);

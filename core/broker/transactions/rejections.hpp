@@ -2,6 +2,7 @@
 #pragma once
 #include "broker/ack/failed_messages.hpp"
 #include "broker/transactions/prepared_transaction.hpp"
+#include "broker/push/freed_ids.hpp"
 
 namespace queen::broker {
 
@@ -12,6 +13,9 @@ inline constexpr std::string_view kWantsDeadLetters = "QDLQ0";
 std::vector<std::pair<std::size_t, bool>> wanted_modes(const Error& error);
 /// For kWantsDeadLetters.
 FailedMessages::Wanted wanted_messages(const Error& error);
+
+/// The pushes that the error names as duplicates; none for any other error.
+std::vector<RepeatedId> repeated_ids(const Error& error, const PreparedTransaction& transaction);
 
 /// The result of a transaction that has ended with this error. It has no id.
 TransactionResult rejection_of(Error error, const PreparedTransaction& transaction);

@@ -102,6 +102,14 @@ private:
             } else if (error.sqlstate == kJobsExist &&
                        leave_out(existing_jobs(error, prepared_.layout))) {
                 continue;
+            } else if (const auto repeats = repeated_ids(error, prepared_); !repeats.empty()) {
+                const auto freed = co_await free_ids(parts_.database, repeats);
+                if (!freed) {
+                    co_return ended(Verdict::failed, freed.error());
+                }
+                if (freed->empty()) {
+                    co_return co_await reject(error);
+                }
             } else if (!lost_a_race(error) || ++races == kAttempts) {
                 co_return co_await reject(error);
             }

@@ -10,6 +10,7 @@
 #include "broker/workflows/step_argument.hpp"
 #include "model/segment.hpp"
 #include "store/database.hpp"
+#include "model/encrypted_error.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -201,6 +202,9 @@ read_children(Engine& engine, JobName job, const ChildrenPage& page, std::int64_
         children.value.emplace();
         for (ChildRow& row : rows) {
             Child& child = children.value->emplace_back(std::move(row.child));
+            if (child.error) {
+                child.error = readable_error(*child.error, engine.encryption.cipher());
+            }
             if (child.result) {
                 QUEEN_CHECK(decrypt_value(engine, job, *child.result, child.encrypted));
             }

@@ -2,6 +2,7 @@
 
 #include "broker/jobs/stored_value.hpp"
 #include "store/database.hpp"
+#include "model/encrypted_error.hpp"
 
 #include <algorithm>
 
@@ -47,6 +48,9 @@ Task<Result<Sized<ReplayListing>>> read_replay(Engine& engine, JobName job, std:
         co_return Sized<ReplayListing>{bytes};
     }
     for (OnlyChildRow& row : rows) {
+        if (row.error) {
+            row.error = readable_error(*row.error, engine.encryption.cipher());
+        }
         if (!row.result || decrypt_value(engine, {}, *row.result, row.encrypted)) {
             replay.only_children[row.step] = {0,
                                               row.queue,

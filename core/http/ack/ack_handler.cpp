@@ -11,6 +11,7 @@
 #include "http/routing/error_map.hpp"
 #include "http/routing/queue_checks.hpp"
 #include "http/routing/route_policy.hpp"
+#include "broker/jobs/errors.hpp"
 
 #include <algorithm>
 
@@ -109,8 +110,12 @@ Response acknowledge(Call& call) {
               bad_body(read(call.tenant(), call.request().body, &call.check(), &next)));
     QUEEN_CHECK(call.check().result());
     QUEEN_CHECK(check_acks(call, request.items));
-    for (broker::AckItem& item : request.items) {
-        item.encrypt_result(call.engine().encryption.cipher());
+    if (const Cipher* cipher = call.engine().encryption.cipher()) {
+        std::vector<broker::AckItem*> items;
+        for (broker::AckItem& item : request.items) {
+            items.emplace_back(&item)->encrypt_result(cipher);
+        }
+        QUEEN_CHECK(broker::encrypt_errors(call.engine(), std::move(items)));
     }
     if (next.given()) {
         co_return co_await acknowledge_and_pop(call, request, next);

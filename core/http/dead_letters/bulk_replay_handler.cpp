@@ -48,21 +48,33 @@ Result<void> read_field(std::string_view name, BodyValue value, DeadLetterPage& 
     return {};
 }
 
-/// @param recipients null for a command without that field
-Result<DeadLetterPage> read_letter_page(std::string_view body, broker::Recipients* recipients) {
+struct ReplayOptions {
+    broker::Recipients recipients = broker::kFailedGroup;
+    bool dry_run = false;
+};
+
+/// @param replay null for a command without those fields
+Result<DeadLetterPage> read_letter_page(std::string_view body, ReplayOptions* replay) {
     DeadLetterPage page;
     const auto read_other = [&](std::string_view name, BodyValue value) -> Result<void> {
+        if (name == "dryRun") {
+            if (replay == nullptr || !value.is(json::Kind::boolean)) {
+                return fail(Errc::invalid_argument, "dryRun must be a boolean, and is for a replay");
+            }
+            replay->dry_run = value.bytes() == "true";
+            return {};
+        }
         if (name != "toGroup") {
             return read_field(name, value, page);
         }
-        if (recipients == nullptr || !value.given()) {
+        if (replay == nullptr || !value.given()) {
             return fail(Errc::invalid_argument, "toGroup must not be null, and is for a replay");
         }
         return read_recipients(value).transform(
-            [&](std::optional<broker::Recipients> read) { *recipients = std::move(read).value(); });
+            [&](std::optional<broker::Recipients> read) { replay->recipients = std::move(read).value(); });
     };
     auto selection = read_command(body, Selected::dead_letters,
-                                  {"queue", "ids", "toGroup", "limit", "after"}, read_other);
+                                  {"queue", "ids", "toGroup", "dryRun", "limit", "after"}, read_other);
     if (!selection) {
         return fail(selection.error());
     }
@@ -80,12 +92,30 @@ Check check_page(const Call& call, const DeadLetterPage& page) {
     co_return co_await check_dead_letters(call, page.ids);
 }
 
+Response list_replay(Call& call, const DeadLetterPage& page) {
+    QUEEN_TRY(const auto letters, broker::letters_to_replay(call.engine(), call.tenant(), page));
+    Reply reply = bulk_reply({}, "replayed");
+    reply.body.back() = ',';
+    json::Writer out(reply.body += R"("deadLetters":)");
+    out.begin_array();
+    for (const broker::DeadLetter& letter : letters) {
+        out.begin_object().key("id").string(to_string(letter.id));
+        out.key("offset").integer(letter.offset.value()).end_object();
+    }
+    out.end_array();
+    reply.body += '}';
+    co_return reply;
+}
+
 Response post_bulk_replay(Call& call) {
-    broker::Recipients recipients = broker::kFailedGroup;
-    QUEEN_TRY(const auto page, bad_body(read_letter_page(call.request().body, &recipients)));
+    ReplayOptions options;
+    QUEEN_TRY(const auto page, bad_body(read_letter_page(call.request().body, &options)));
     QUEEN_CHECK(check_page(call, page));
+    if (options.dry_run) {
+        co_return co_await list_replay(call, page);
+    }
     const auto result =
-        co_await broker::replay_dead_letters(call.engine(), call.tenant(), page, recipients);
+        co_await broker::replay_dead_letters(call.engine(), call.tenant(), page, options.recipients);
     for (const std::string& group : result.unserved_groups) {
         warn_of_unserved_group(call.check(), group);
     }

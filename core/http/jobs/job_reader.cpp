@@ -138,4 +138,14 @@ Task<> JobQueues::warn(Call& call) const {
     }
 }
 
+void note_first_sending(Call& call, std::span<broker::PushItem> items) {
+    constexpr std::int64_t kOldestMs = std::int64_t{1} << 40; // beyond every dedup window
+    const std::chrono::milliseconds age(std::clamp<std::int64_t>(
+        parse_int(call.request().header("x-queen-resent-after")).value_or(0), 0, kOldestMs));
+    const SteadyTime first_sent = SystemClock::instance().now() - age;
+    for (broker::PushItem& item : items) {
+        item.first_sent = first_sent;
+    }
+}
+
 } // namespace queen::http

@@ -57,4 +57,7 @@ private:
     std::map<std::string, Used> queues_;
 };
 
+/// Sets PushItem::first_sent, by the header with which a client marks a resend.
+void note_first_sending(Call& call, std::span<broker::PushItem> items);
+
 } // namespace queen::http

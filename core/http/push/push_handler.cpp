@@ -98,6 +98,7 @@ Response post_push(Call& call) {
     QUEEN_CHECK(call.check().result());
     QUEEN_CHECK(bad_body(check_delays(request.items, call.services().settings.timers)));
     QUEEN_CHECK(check_queues(call, request.items, &broker::PushItem::queue));
+    note_first_sending(call, request.items);
     const JobQueues jobs(request.items);
     if (!jobs.empty() && !broker::is_spooling(call.engine())) {
         const auto tracked = co_await jobs.require_tracking(call);

@@ -189,7 +189,11 @@ Response purge_and_report(Call& call, std::optional<std::string> key) {
     QUEEN_TRY(const auto purged, broker::purge_queue(call.engine(), call.tenant(), queue, key));
     std::string body;
     json::Writer out(body);
-    out.begin_object().key("queue").string(queue).key("purged").integer(purged).end_object();
+    out.begin_object().key("queue").string(queue).key("purged").integer(purged.messages);
+    if (purged.workflows > 0) {
+ out.key("workflows").integer(purged.workflows);
+ }
+ out.end_object();
     co_return json_reply(std::move(body));
 }
 

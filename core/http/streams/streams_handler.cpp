@@ -5,6 +5,7 @@
 #include "http/routing/error_map.hpp"
 #include "http/routing/queue_checks.hpp"
 #include "http/streams/stream_reader.hpp"
+#include "broker/jobs/errors.hpp"
 
 namespace queen::http {
 namespace {
@@ -94,6 +95,10 @@ Response post_cycle(Call& call) {
     request.producer_sub = call.subject();
     request.cycle = std::move(body.cycle);
     QUEEN_CHECK(check_transaction(call, request));
+    for (auto& ack : request.acks) { // there is at most one
+        ack.item.partition_id = to_string(request.cycle->partition_id);
+        QUEEN_CHECK(broker::encrypt_errors(call.engine(), std::vector{&ack.item}));
+    }
     const auto result = co_await call.engine().transactions.run(request);
     if (result.verdict == Verdict::failed) {
         co_return fail(result.error);

@@ -11,6 +11,7 @@
 #include "http/routing/queue_checks.hpp"
 #include "http/timers/timer_writer.hpp"
 #include "http/transactions/transaction_reader.hpp"
+#include "broker/jobs/errors.hpp"
 
 #include <algorithm>
 
@@ -210,9 +211,15 @@ Response post_transaction(Call& call) {
         }
     }
     body->request.producer_sub = call.subject();
+    std::vector<broker::AckItem*> acks;
     for (auto& ack : body->request.acks) {
-        ack.item.encrypt_result(call.engine().encryption.cipher());
+        acks.emplace_back(&ack.item)->encrypt_result(call.engine().encryption.cipher());
     }
+    if (const auto encrypted = co_await broker::encrypt_errors(call.engine(), std::move(acks));
+        !encrypted) {
+        co_return error_reply(encrypted.error());
+    }
+    note_first_sending(call, body->request.pushes);
     auto commit = std::ranges::any_of(body->request.pushes, broker::is_delayed)
                       ? broker::commit_with_delays(call.engine(), body->request)
                       : call.engine().transactions.run(body->request);

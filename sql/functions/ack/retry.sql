@@ -34,9 +34,10 @@ LANGUAGE sql IMMUTABLE AS $$
         ELSE 'drop' END
 $$;
 
--- Whether an ack gives its delivery back. `interrupted` is a `postponed` of a message that its consumer has started.
+-- Whether an ack gives its delivery back. `interrupted` is a `postponed` of a message that its consumer has started,
+-- and `undecryptable` one for which the broker lacks the key.
 CREATE OR REPLACE FUNCTION queen._postpones(p_status text) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT p_status IN ('postponed', 'interrupted') $$;
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_status IN ('postponed', 'interrupted', 'undecryptable') $$;
 
 -- Such an ack needs the lease, so that a resend refunds nothing.
 CREATE OR REPLACE FUNCTION queen._lacks_lease(p_status text, p_lease text) RETURNS boolean

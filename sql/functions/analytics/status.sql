@@ -45,13 +45,16 @@ $$;
 CREATE OR REPLACE FUNCTION queen._dlq_status(p_scope queen.report_scope) RETURNS jsonb
 LANGUAGE sql STABLE AS $$
     WITH letters AS MATERIALIZED (
-        SELECT d.partition_id, left(d.error, 200) AS error FROM queen.log_dlq d
-        WHERE d.queue_id = ANY (p_scope.queue_ids))
+        SELECT d.id, d.partition_id, CASE WHEN queen._is_encrypted_error(d.error) THEN queen._error_field(d.error, 'head')
+                                          ELSE queen._error_head(d.error) END AS head
+        FROM queen.log_dlq d WHERE d.queue_id = ANY (p_scope.queue_ids))
     SELECT jsonb_build_object(
         'totalMessages', count(*), 'currentMessages', count(*),
         'affectedPartitions', count(DISTINCT l.partition_id),
-        'topErrors', ARRAY(SELECT jsonb_build_object('error', e.error, 'count', count(*))
-                           FROM letters e GROUP BY e.error ORDER BY count(*) DESC, e.error LIMIT 5))
+        'topErrors', ARRAY(SELECT jsonb_build_object('count', e.n, 'error', (SELECT queen._error_head(d.error)
+                                                                             FROM queen.log_dlq d WHERE d.id = e.id))
+                           FROM (SELECT min(e.id::text)::uuid AS id, count(*) AS n FROM letters e
+                                 GROUP BY e.head ORDER BY count(*) DESC, e.head LIMIT 5) e))
     FROM letters l
 $$;
 
@@ -123,15 +126,6 @@ BEGIN
                             FROM jsonb_array_elements(v_detail -> 'partitions') AS p (entry)));
 END $$;
 
--- An error text without its ids, dates and numbers, so that similar errors compare equal.
-CREATE OR REPLACE FUNCTION queen._error_signature(p_error text) RETURNS text
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT left(regexp_replace(regexp_replace(regexp_replace(left(coalesce(p_error, ''), 1000),
-        E'[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\\m[0-9a-f]{16,}\\M', '<id>', 'gi'),
-        E'\\d{4}-\\d\\d-\\d\\d([T ]\\d\\d:\\d\\d(:\\d\\d(\\.\\d+)?)?(Z|[+-]\\d\\d:?\\d\\d)?)?', '<date>', 'g'),
-        E'\\d+(\\.\\d+)?', '<n>', 'g'), 120)
-$$;
-
 -- Summarizes the newest p_limit dead letters of a queue. Null if there is no such queue.
 CREATE OR REPLACE FUNCTION queen.report_dlq_signatures_v1(
     p_tenant uuid, p_name text, p_limit integer)
@@ -141,7 +135,9 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
     sample AS MATERIALIZED (
         SELECT d.consumer_group, d.retry_count, d.failed_at, octet_length(d.payload) AS bytes,
                (d.failed_at AT TIME ZONE 'UTC')::date AS day,
-               queen._error_signature(d.error) AS signature
+               CASE WHEN queen._is_encrypted_error(d.error) THEN d.error END AS example,
+               CASE WHEN queen._is_encrypted_error(d.error) THEN queen._error_field(d.error, 'signature')
+                    ELSE queen._error_signature(d.error) END AS signature
         FROM queen.log_dlq d WHERE d.queue_id = (SELECT id FROM queue)
         ORDER BY d.failed_at DESC, d.id DESC LIMIT p_limit)
     SELECT jsonb_build_object(
@@ -154,7 +150,7 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
                         FROM sample s GROUP BY s.consumer_group ORDER BY s.consumer_group),
         'byDay', ARRAY(SELECT jsonb_build_object('day', s.day, 'n', count(*))
                        FROM sample s GROUP BY s.day ORDER BY s.day),
-        'signatures', ARRAY(SELECT jsonb_build_object('text', s.signature, 'n', count(*),
+        'signatures', ARRAY(SELECT jsonb_build_object('text', coalesce(min(s.example), s.signature), 'n', count(*),
                                                       'share', queen._ratio(count(*), t.size))
                             FROM sample s GROUP BY s.signature
                             ORDER BY count(*) DESC, s.signature LIMIT 8))

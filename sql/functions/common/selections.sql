@@ -26,42 +26,12 @@ END $$;
 CREATE OR REPLACE FUNCTION queen._selects_name(p_wanted text, p_name text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT p_wanted IS NULL OR p_wanted = coalesce(p_name, '') $$;
 
--- The innermost frame of the application, or of a library if the application has none. It is `tasks.py:12`, or with a
--- column `tasks.js:12:9`, because a bundle may have only one line. The directory is left out, since it can differ
--- between workers. Null without a stack trace.
-CREATE OR REPLACE FUNCTION queen._error_place(p_error text) RETURNS text
-LANGUAGE plpgsql IMMUTABLE STRICT AS $$
-DECLARE
-    c_library CONSTANT text[] := '{%/site-packages/%, %/dist-packages/%, %/lib/python3%, %/queen_broker/%, <%,
-                                   %/node_modules/%, node:%, %(node:%, % node:%}';
-    v_frames  text[] := string_to_array(p_error, '  File "');
-    v_python  boolean := cardinality(v_frames) > 1;
-    v_frame   text;
-    v_library boolean;
-    v_found   text;
-BEGIN
-    IF NOT v_python THEN
-        v_frames := string_to_array(p_error, E'\n    at ');
-    END IF;
-    FOR i IN 2 .. cardinality(v_frames) LOOP
-        -- Python prints the innermost frame last.
-        v_frame := split_part(v_frames[CASE WHEN v_python THEN cardinality(v_frames) + 2 - i ELSE i END], E'\n', 1);
-        v_frame := replace(CASE WHEN v_python THEN replace(split_part(v_frame, ', in ', 1), '", line ', ':')
-                                ELSE rtrim(v_frame, E') {\r') END, E'\\', '/');
-        v_library := v_frame LIKE ANY (c_library);
-        CONTINUE WHEN v_library AND v_found IS NOT NULL OR v_frame COLLATE "C" !~ '^[^[:cntrl:]]+:[0-9]+$';
-        v_found := v_frame;
-        EXIT WHEN NOT v_library;
-    END LOOP;
-    RETURN right(split_part(split_part(v_found, '/', -1), ' (', -1), 63);  -- a filter has at most 255 bytes
-END $$;
-
 -- Whether the last failure of a message is among those selected.
 CREATE OR REPLACE FUNCTION queen._selects_failure(s queen.selection_v2, p_task text, p_error_type text, p_error text)
 RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT queen._selects_name(s.task, p_task) AND queen._selects_name(s.error_type, p_error_type)
-           AND (s.error IS NULL OR strpos(coalesce(p_error, ''), s.error) > 0)
+           AND (s.error IS NULL OR queen._error_contains(p_error, s.error))
            AND (s.error_place IS NULL OR s.error_place = coalesce(queen._error_place(p_error), ''))
 $$;
 

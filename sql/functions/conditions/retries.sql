@@ -9,11 +9,11 @@ BEGIN
                    WHERE r.partition_id = ANY (d.open) AND r.consumer_group = g.consumer_group AND r.attempts > 1);
 END $$;
 
--- The line of an error that says most. A traceback of Python has it at the end.
+-- The line of an error that says most. A traceback of Python has it at the end. Null if it is encrypted.
 CREATE OR REPLACE FUNCTION queen._error_line(p_error text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$
-    SELECT nullif(left(split_part(rtrim(p_error, E'\n'), E'\n',
-                                  CASE WHEN starts_with(p_error, 'Traceback ') THEN -1 ELSE 1 END), 120), '')
+    SELECT CASE WHEN NOT queen._is_encrypted_error(p_error) THEN nullif(left(split_part(
+               rtrim(p_error, E'\n'), E'\n', CASE WHEN starts_with(p_error, 'Traceback ') THEN -1 ELSE 1 END), 120), '') END
 $$;
 
 -- The time of the first of a job's last p_failures errors, or of the oldest that it has kept. A workflow gets a new

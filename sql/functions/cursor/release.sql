@@ -7,7 +7,7 @@ BEGIN
     p_run.state := 'released';
     p_run.lease := NULL;
     p_run.charged_at := NULL;
-    p_run.error_type := nullif(p_run.error_type, 'LeaseExpired');
+    p_run.error_type := nullif(nullif(p_run.error_type, 'LeaseExpired'), 'Undecryptable');
     p_run.visible_at := p_at;
     p_run.attempts := greatest(p_run.attempts - p_refund::integer, 0);
 END $$;

@@ -43,7 +43,7 @@ LANGUAGE sql STABLE AS $$
     SELECT d.id, d.partition_id, q.name::text, coalesce(p.name, d.partition_name, ''),
            d.consumer_group, d."offset", d.message_id, d.transaction_id, d.trace_id, d.producer_sub,
            CASE WHEN d.fits THEN d.payload END, d.encrypted, d.fits,
-           CASE WHEN d.fits THEN d.error ELSE left(d.error, 1000) END, d.retry_count,
+           CASE WHEN d.fits THEN d.error ELSE queen._error_head(d.error, 1000) END, d.retry_count,
            d.created_at, d.failed_at, d.timer_key, d.job_id, d.task, d.error_type
     FROM (SELECT l.*, w.ord,
                  w.ord = 1 OR sum(coalesce(octet_length(l.payload), 0)::bigint
@@ -236,7 +236,8 @@ LANGUAGE sql SET enable_seqscan = off AS $$
 $$;
 
 -- The next page of a bulk command: the selected dead letters in p_ids or, if it is empty, those of p_queue, in the
--- order in which they failed. One ack can fail several messages at the same time, so the offset breaks ties.
+-- order in which their messages were stored. Within a partition, that is the order of their offsets. The result
+-- `failed_at` is that time too.
 --
 -- The page ends after p_limit of them, or when it has examined enough. Unless it is the last, it returns the keys
 -- that the next call passes as its last four arguments. `until` keeps later failures out, so the command ends.
@@ -255,24 +256,35 @@ BEGIN
     ids := '{}';
     until := coalesce(p_until, least(queen._clock(), p_selection.to_at - interval '1 microsecond'));
     FOR v_letter IN
-        SELECT l.failed_at, l."offset", l.id, queen._selects_letter(
+        SELECT coalesce(l.created_at, l.failed_at) AS stored_at, l."offset", l.id,
+               l.failed_at BETWEEN coalesce(p_selection.from_at, '-infinity') AND until AND queen._selects_letter(
                    p_selection, l, CASE WHEN p_queue IS NULL THEN queen._partition_id(l.queue_id, p_selection.partition)
                                         ELSE v_pid END) AS selected
         FROM queen.log_dlq l
         WHERE CASE WHEN p_queue IS NOT NULL THEN l.queue_id = v_qid
                    ELSE p_tenant = (SELECT q.tenant_id FROM queen.queues q WHERE q.id = l.queue_id) END
           AND (cardinality(p_ids) = 0 OR l.id = ANY (p_ids))
-          AND l.failed_at BETWEEN coalesce(p_after_at, p_selection.from_at, '-infinity') AND until
-          AND (p_after_at IS NULL OR (l.failed_at, l."offset", l.id) > (p_after_at, p_after_offset, p_after_id))
-        ORDER BY l.failed_at, l."offset", l.id LIMIT v_budget
+          AND l."offset" IS NOT NULL
+          AND (p_after_at IS NULL OR (coalesce(l.created_at, l.failed_at), l."offset", l.id)
+                                     > (p_after_at, p_after_offset, p_after_id))
+        ORDER BY 1, 2, 3 LIMIT v_budget
     LOOP
         v_budget := v_budget - 1;
         IF v_letter.selected THEN
             ids := array_append(ids, v_letter.id);
         END IF;
         IF v_budget = 0 OR cardinality(ids) = p_limit THEN
-            SELECT v_letter.failed_at, v_letter."offset", v_letter.id INTO failed_at, "offset", id;
+            SELECT v_letter.stored_at, v_letter."offset", v_letter.id INTO failed_at, "offset", id;
             RETURN;
         END IF;
     END LOOP;
+END $$;
+
+-- Some dead letters in the order of log_dlq_oldest_v3.
+CREATE OR REPLACE FUNCTION queen._in_stored_order(p_ids uuid[]) RETURNS uuid[]
+LANGUAGE plpgsql STABLE SET enable_sort = on AS $$
+BEGIN
+    RETURN ARRAY(SELECT l.id
+                 FROM unnest(p_ids) AS u (id), LATERAL (SELECT * FROM queen.log_dlq l WHERE l.id = u.id OFFSET 0) l
+                 ORDER BY coalesce(l.created_at, l.failed_at), l."offset", l.id);
 END $$;

@@ -33,9 +33,7 @@ CREATE OR REPLACE FUNCTION queen._kept_error(a queen.ack_v2) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE WHEN a.status IN ('completed', 'extend') OR a.error = '' THEN NULL
                 WHEN a.status NOT IN ('failed', 'retry', 'dlq') AND a.error_type IS NULL THEN NULL
-                WHEN length(a.error) <= 4096 THEN a.error
-                -- A traceback names its cause at the start or at the end.
-                ELSE left(a.error, 2045) || E'\n...\n' || right(a.error, 2046) END
+                ELSE queen._shortened_error(a.error) END
 $$;
 
 -- A broker without the key must not store plaintext in an encrypted queue.

@@ -32,8 +32,9 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT 'delay:' || md5(p_seed || p_n::text) $$;
 --   displaced    a new job takes the id of a finished one, whose row stays under another id
 --   replaced     a new job takes the id of a finished one, whose row is deleted
 --
--- A frame whose transaction id starts with `$once:` does not take the id of a finished job. The mark is part of that
--- id, because only the id reaches this function through every timer and spool.
+-- A frame whose transaction id starts with `$once:` does not take the id of a finished job, unless that was removed
+-- before it started. The mark is part of that id, because only the id
+-- reaches this function through every timer and spool.
 CREATE OR REPLACE FUNCTION queen._frame_meaning(
     j queen.jobs, q queen.queues, p_transaction_id text, p_timer text, p_replayed text, p_now timestamptz)
 RETURNS text
@@ -49,13 +50,19 @@ BEGIN
         RETURN CASE WHEN j.waits_for IS NULL THEN 'fired' ELSE 'resumed' END;
     ELSIF j.job_id = p_replayed THEN
         RETURN 'replayed';
-    ELSIF starts_with(p_transaction_id, '$once:') AND NOT queen._is_past_retention(j, q, p_now) THEN
+    ELSIF starts_with(p_transaction_id, '$once:') AND NOT queen._is_past_retention(j, q, p_now)
+          AND NOT queen._was_removed_unstarted(j) THEN
         RETURN 'duplicate';
     ELSIF queen._hands_over(j, q) THEN
         RETURN 'handed_over';
     END IF;
     RETURN CASE WHEN queen._outlasts_its_id(j) THEN 'displaced' ELSE 'replaced' END;
 END $$;
+
+CREATE OR REPLACE FUNCTION queen._was_removed_unstarted(j queen.jobs) RETURNS boolean
+LANGUAGE sql STABLE AS $$
+    SELECT (queen._job_status(j)).state = 'removed' AND j.started_at IS NULL AND j.attempts = 0
+$$;
 
 -- Locks the jobs that have the ids of some frames, and lists what _register_jobs must do with them. It changes nothing.
 --

@@ -64,6 +64,7 @@ BEGIN
     IF isempty(v_offsets) OR p_dry THEN
         RETURN;
     END IF;
+    PERFORM queen._note_removed(q, ARRAY[p_pid], ARRAY[v_offsets]);
     PERFORM queen._withdraw(v_cursor, q, v_offsets, v_now);
     PERFORM queen._record_withdrawn(p_pid, ARRAY(SELECT generate_series(lower(r), upper(r) - 1)
                                                  FROM unnest(v_offsets) r), false);
@@ -154,6 +155,8 @@ BEGIN
     IF p_dry OR v_moved IS NULL THEN
         RETURN;
     END IF;
+    PERFORM queen._note_removed(q, v_moved, ARRAY(SELECT queen._span(b.first, b.last)
+                                                  FROM unnest(v_firsts, v_lasts) AS b (first, last)));
     PERFORM queen._reposition(v_moved, queen._queue_mode(), v_lasts);
     INSERT INTO queen.log_withdrawn
     SELECT b.id, generate_series(b.first, b.last), false FROM unnest(v_moved, v_firsts, v_lasts) AS b (id, first, last)

@@ -113,6 +113,66 @@ BEGIN
     RETURN NEXT;
 END $$;
 
+-- Up to p_limit selected jobs that were dead at p_until, in the order of log_dlq_oldest_v3. p_after and o_next have its
+-- keys.
+CREATE OR REPLACE FUNCTION queen._page_of_dead_jobs(
+    q queen.queues, s queen.selection_v2, p_more jsonb, p_until timestamptz, p_after text, p_limit integer,
+    OUT o_ids text[], OUT o_next text)
+LANGUAGE plpgsql STABLE SET enable_sort = off SET plan_cache_mode = force_custom_plan AS $$
+DECLARE
+    v_keys   text[] := queen._page_keys(p_after, 'timestamptz', 'bigint', 'uuid');
+    v_budget integer := queen._page_budget(s) / 4;
+    v_now    timestamptz := queen._clock();
+    v_letter record;
+BEGIN
+    o_ids := '{}';
+    FOR v_letter IN
+        SELECT l.*, (SELECT m.job_id
+                     FROM queen._matching_jobs(q, s, p_more, ARRAY(
+                         SELECT j.ctid FROM queen.jobs j
+                         WHERE j.partition_id = l.partition_id AND j."offset" = l."offset" AND j.outcome = 'dead'
+                           AND l.consumer_group = queen._queue_mode() AND l.failed_at <= p_until), '{}', v_now) m)
+        FROM (SELECT coalesce(l.created_at, l.failed_at) AS stored_at, l."offset", l.id, l.partition_id,
+                     l.consumer_group, l.failed_at
+              FROM queen.log_dlq l
+              WHERE l.queue_id = q.id AND l."offset" IS NOT NULL
+                AND (v_keys IS NULL OR (coalesce(l.created_at, l.failed_at), l."offset", l.id)
+                                       > (v_keys[1]::timestamptz, v_keys[2]::bigint, v_keys[3]::uuid))
+              ORDER BY 1, 2, 3 LIMIT v_budget) l
+    LOOP
+        IF v_letter.job_id IS NOT NULL AND cardinality(o_ids) = p_limit THEN
+            RETURN;
+        END IF;
+        v_budget := v_budget - 1;
+        o_ids := array_remove(array_append(o_ids, v_letter.job_id COLLATE "default"), NULL);
+        o_next := queen._page_cursor(queen._iso(v_letter.stored_at), v_letter."offset"::text, v_letter.id::text);
+    END LOOP;
+    o_next := CASE WHEN v_budget = 0 THEN o_next END;
+END $$;
+
+-- One page of a retry. It first goes through the jobs that wait, and then through those that were dead at its start.
+-- The cursor has that time, the part, and the cursor within the part.
+CREATE OR REPLACE FUNCTION queen._page_to_retry(
+    q queen.queues, s queen.selection_v2, p_more jsonb, p_after text, p_limit integer,
+    OUT o_ids text[], OUT o_next text, OUT o_takes_dead boolean)
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_keys  text[] := queen._page_keys(p_after, 'timestamptz', 'boolean', 'text');
+    v_until timestamptz := coalesce(v_keys[1]::timestamptz, queen._clock());
+BEGIN
+    o_takes_dead := coalesce(v_keys[2]::boolean, s.state = 'dead', false);
+    IF o_takes_dead THEN
+        SELECT * INTO o_ids, o_next FROM queen._page_of_dead_jobs(q, s, p_more, v_until, nullif(v_keys[3], ''), p_limit);
+    ELSE
+        SELECT * INTO o_ids, o_next FROM queen._page_of_jobs(q, s, p_more, v_keys[3], p_limit);
+    END IF;
+    IF o_next IS NOT NULL THEN
+        o_next := queen._page_cursor(queen._iso(v_until), o_takes_dead::text, o_next);
+    ELSIF NOT o_takes_dead AND s.state IS NULL THEN
+        o_next := queen._page_cursor(queen._iso(v_until), 'true', '');
+    END IF;
+END $$;
+
 -- Applies an action to one page of the selected jobs: cancel, retry, or delete, which forgets finished jobs with
 -- their dead letters. It cancels dead jobs only if the selection names that state. There is no row for an unknown
 -- queue. The broker replays `dead_letters`, and offers the partitions again.
@@ -123,12 +183,18 @@ RETURNS TABLE (changed bigint, next text, partitions text[], partition_ids uuid[
 LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET lock_timeout = '5s' AS $$
 DECLARE
     v_queue queen.queues := queen._queue(p_tenant, p_queue);
-    v_page  record := queen._page_of_jobs(v_queue, p_selection, p_more, p_after, p_limit);
+    v_page  record;
     v_keeps boolean := p_action = 'cancel' AND p_selection.state = 'dead';
     v_jobs  queen.jobs[];
 BEGIN
     IF v_queue.id IS NULL THEN
         RETURN;
+    END IF;
+    IF p_action = 'retry' THEN
+        v_page := queen._page_to_retry(v_queue, p_selection, p_more, p_after, p_limit);
+    ELSE
+        SELECT p.o_ids, p.o_next, true AS o_takes_dead INTO v_page
+        FROM queen._page_of_jobs(v_queue, p_selection, p_more, p_after, p_limit) p;
     END IF;
     v_jobs := CASE WHEN v_keeps THEN queen._lock_with_dead_letters(v_queue, v_page.o_ids)
                    ELSE queen._lock_jobs(v_queue, v_page.o_ids) END;
@@ -138,8 +204,8 @@ BEGIN
                       AND queen._selects_failure(p_selection, (s.job).task, (s.job).error_type,
                                                  (s.job).errors -> -1 ->> 'error')
                       AND (p_more ->> 'waitsFor' IS NULL OR (s.job).waits_for IS NOT NULL));
-    dead_letters := ARRAY(SELECT queen._dead_letter_of(j) FROM unnest(v_jobs) j
-                          WHERE p_action <> 'cancel' AND queen._dead_letter_of(j) IS NOT NULL);
+    dead_letters := queen._in_stored_order(ARRAY(SELECT queen._dead_letter_of(j) FROM unnest(v_jobs) j
+                                                 WHERE p_action <> 'cancel' AND v_page.o_takes_dead));
     IF p_action = 'cancel' THEN
         SELECT * INTO changed, partition_ids FROM queen._cancel_jobs(v_queue, v_jobs);
         changed := CASE WHEN v_keeps THEN queen._keep_dead(v_queue, v_jobs) ELSE changed END;

@@ -36,13 +36,28 @@ BEGIN
     END LOOP;
 END $$;
 
--- Deletes up to p_limit of the delayed pushes and suspended jobs that a queue had at p_until. Returns their number.
-CREATE OR REPLACE FUNCTION queen._purge_timers(
-    p_tenant uuid, p_queue text, p_key text, p_until timestamptz, p_limit integer)
-RETURNS bigint
+-- Ends those of some purged jobs that are workflows, and returns their number. With p_cancels, their children are
+-- cancelled.
+CREATE OR REPLACE FUNCTION queen._end_workflows(p_rows tid[], p_cancels boolean) RETURNS bigint
 LANGUAGE plpgsql AS $$
 DECLARE
     v_count bigint;
+BEGIN
+    UPDATE queen.jobs j SET outcome = 'removed', finished_at = queen._clock(), cancels_children = nullif(p_cancels, false)
+    WHERE j.ctid = ANY (p_rows) AND j.outcome IS NULL AND j.run_id IS NOT NULL AND queen._has_begun(j);
+    GET DIAGNOSTICS v_count = ROW_COUNT;
+    RETURN v_count;
+END $$;
+
+-- Deletes up to p_limit of the delayed pushes and suspended jobs that a queue had at p_until.
+CREATE OR REPLACE FUNCTION queen._purge_timers(
+    p_tenant uuid, p_queue text, p_key text, p_until timestamptz, p_limit integer,
+    OUT o_count bigint, OUT o_workflows bigint)
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_qid  uuid := (queen._queue(p_tenant, p_queue)).id;
+    v_keys text[];
+    v_ids  text[];
 BEGIN
     WITH gone AS (
         DELETE FROM queen.log_timers t
@@ -52,15 +67,16 @@ BEGIN
                           WHERE l.tenant_id = p_tenant AND l.queue = p_queue AND l.timer_key = d.timer_key
                             AND l.created_at <= p_until AND (p_key IS NULL OR l."partition" = p_key)
                           FOR UPDATE) l LIMIT p_limit))
-        RETURNING t.timer_key, t.job_id),
-    freed AS (
-        DELETE FROM queen.log_timer_keys k WHERE k.ctid = ANY (ARRAY(
-            SELECT l.ctid FROM gone g, LATERAL (
-                SELECT l.ctid FROM queen.log_timer_keys l
-                WHERE l.tenant_id = p_tenant AND l.queue = p_queue AND l.timer_key = g.timer_key OFFSET 0) l)))
-    SELECT count(*) INTO v_count  -- a push with the ids of a job that has not ended would continue it
-    FROM gone g, queen._end_scheduled_job(p_tenant, p_queue, g.timer_key, g.job_id, 'removed');
-    RETURN v_count;
+        RETURNING t.timer_key, t.job_id)
+    SELECT count(*), array_agg(g.timer_key), array_agg(g.job_id) INTO o_count, v_keys, v_ids FROM gone g;
+    PERFORM queen._free_timer_keys(p_tenant, p_queue, v_keys);
+    o_workflows := queen._end_workflows(ARRAY(
+        SELECT j.ctid FROM unnest(v_keys, v_ids) AS g (key, id), LATERAL (
+            SELECT j.ctid FROM queen.jobs j
+            WHERE j.queue_id = v_qid AND j.job_id = g.id COLLATE "C" AND j.timer_key = g.key COLLATE "C" OFFSET 0) j),
+        p_cancels => p_key IS NOT NULL);
+    -- A push with the ids of a job that has not ended would continue it.
+    PERFORM queen._end_scheduled_job(p_tenant, p_queue, g.key, g.id, 'removed') FROM unnest(v_keys, v_ids) AS g (key, id);
 END $$;
 
 -- Purges together those of some locked partitions that are small and have nothing newer than p_until. A
@@ -76,6 +92,9 @@ BEGIN
     FROM queen.log_partitions p
     WHERE p.id = ANY (p_pids) AND p.newest_at <= p_until AND p.segment_count BETWEEN 1 AND 4
       AND p.stored_bytes < 65536 AND (p.jobs_to >= p.log_start) IS NOT TRUE;
+    PERFORM queen._note_unreceived((SELECT q FROM queen.queues q WHERE q.id = p_qid), array_agg(p.id), array_agg(p.offsets))
+    FROM (SELECT p.id, queen._span(p.log_start, p.last_offset) AS offsets FROM queen.log_partitions p
+          WHERE p.id = ANY (p_pids) ORDER BY p.id) p;
     FOR v_passed IN
         SELECT (queen._new_settlement(p.id, c.consumer_group, p.last_offset, p_reset => true)).*
         FROM (SELECT p.id, p.last_offset FROM queen.log_partitions p WHERE p.id = ANY (p_pids) ORDER BY p.id) p,
@@ -108,11 +127,11 @@ END $$;
 -- last one returns a null `next`. There is no row if the queue does not exist and nothing was on its way to it.
 --
 -- A step deletes a bounded amount. Its partitions' cursors move past all purged messages at once.
--- With p_key, it purges only that partition.
-CREATE OR REPLACE FUNCTION queen.purge_queue_step_v1(
+-- With p_key, it purges only that partition, and cancels the children of its workflows.
+CREATE OR REPLACE FUNCTION queen.purge_step(
     p_tenant uuid, p_queue text, p_until timestamptz, p_from uuid, p_max_rows integer DEFAULT 2000,
     p_key text DEFAULT NULL)
-RETURNS TABLE (messages bigint, until timestamptz, next uuid)
+RETURNS TABLE (messages bigint, workflows bigint, until timestamptz, next uuid)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_sort = off AS $$
 DECLARE
     c_partitions CONSTANT integer := 200;  -- locked until the step commits; a guess
@@ -122,12 +141,14 @@ DECLARE
     v_page  uuid[];
     v_part  record;
     v_step  record;
+    v_last  bigint;
     v_bytes bigint := 0;
 BEGIN
     until := coalesce(p_until, queen._after_stored(ARRAY[(queen._queue(p_tenant, p_queue)).id], queen._clock()));
     messages := 0;
+    workflows := 0;
     IF coalesce(p_from, c_first) = c_first THEN
-        messages := queen._purge_timers(p_tenant, p_queue, p_key, until, c_timers);
+        SELECT * INTO messages, workflows FROM queen._purge_timers(p_tenant, p_queue, p_key, until, c_timers);
         next := CASE WHEN messages = c_timers THEN c_first END;
     END IF;
     IF p_until IS NULL THEN
@@ -139,7 +160,7 @@ BEGIN
     SELECT q.id INTO v_qid FROM queen.queues q
     WHERE q.tenant_id = p_tenant AND q.name = p_queue AND next IS NULL FOR KEY SHARE;
     IF NOT FOUND THEN
-        RETURN QUERY SELECT messages, until, next WHERE messages > 0 OR p_until IS NOT NULL;
+        RETURN QUERY SELECT messages, workflows, until, next WHERE messages > 0 OR p_until IS NOT NULL;
         RETURN;
     END IF;
     IF p_key IS NULL THEN
@@ -162,11 +183,18 @@ BEGIN
             next := v_part.id;
             EXIT;
         END IF;
-        PERFORM queen._skip_to(v_part.id, queen._offset_until(v_part.id, until, v_part.log_start - 1,
-                                                              v_part.last_offset));
+        v_last := queen._offset_until(v_part.id, until, v_part.log_start - 1, v_part.last_offset);
+        PERFORM queen._note_unreceived(q, ARRAY[v_part.id], ARRAY[queen._span(v_part.log_start, v_last)])
+        FROM queen.queues q WHERE q.id = v_qid;
+        PERFORM queen._skip_to(v_part.id, v_last);
         SELECT * INTO v_step FROM queen.log_retention_step_v1(
             v_part.id, until + interval '1 microsecond', NULL, p_max_rows, 'purge');
         messages := messages + v_step.messages;
+        v_last := (SELECT p.log_start - 1 FROM queen.log_partitions p WHERE p.id = v_part.id LIMIT 1);
+        workflows := workflows + queen._end_workflows(ARRAY(
+            SELECT j.ctid FROM queen.jobs j
+            WHERE j.partition_id = v_part.id AND j."offset" BETWEEN v_part.log_start AND v_last AND j.run_id IS NOT NULL),
+            p_cancels => p_key IS NOT NULL);
         p_max_rows := p_max_rows - v_step.deleted;
         v_bytes := v_bytes + v_step.bytes;
         IF NOT v_step.done THEN

@@ -47,7 +47,9 @@ BEGIN
         RETURN;
     END IF;
     v_locked := queen._lock_jobs(q, v_removed || v_cancelled);
-    DELETE FROM queen.log_timers t WHERE t.ctid = ANY (v_rows);
+    WITH gone AS (DELETE FROM queen.log_timers t WHERE t.ctid = ANY (v_rows) RETURNING t.timer_key)
+    SELECT array_agg(g.timer_key) INTO p_keys FROM gone g;
+    PERFORM queen._free_timer_keys(q.tenant_id, q.name, p_keys);
     UPDATE queen.jobs j SET outcome = 'removed', finished_at = queen._clock()
     WHERE j.ctid = ANY (ARRAY(SELECT k.tid FROM queen._job_rows(q, v_removed) k));
     PERFORM queen._cancel_jobs(q, ARRAY(SELECT j FROM unnest(v_locked) j WHERE j.job_id = ANY (v_cancelled)));

@@ -216,7 +216,9 @@ LANGUAGE sql STABLE AS $$
         SELECT e.kind, CASE WHEN e.kind IN ('undecryptable', 'corrupt') THEN 'broken' END,
                nullif(e.consumer_group, ''), NULL, e.at, least(e.since, e.at)
         FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
-        WHERE e.queue_id = q.id AND e.at > p_now - k.lasts AND e.kind NOT IN ('polled', 'unknown_task', 'code_error')
+        WHERE e.queue_id = q.id AND e.kind NOT IN ('polled', 'unknown_task', 'code_error')
+          AND CASE WHEN e.at > p_now - k.lasts THEN true
+                   WHEN e.kind = 'undecryptable' THEN queen._awaits_key(q.id, e.at, p_now) END
           AND NOT queen._concerns_source(e.kind)
           AND (e.kind <> 'expired' OR q.id NOT IN (SELECT l.queue_id FROM losses l))
           AND (e.kind <> 'throttled' OR s.backlog > s.processing + coalesce(w.backing_off, 0))) c

@@ -36,7 +36,7 @@ BEGIN
                   FROM retrying r WHERE r.selected
                   UNION ALL
                   SELECT d.task, d.error_type, d.error_place, 0, d.messages,
-                         (SELECT left(l.error, 4096) FROM queen.log_dlq l WHERE l.id = d.id)
+                         (SELECT queen._error_head(l.error, 4096) FROM queen.log_dlq l WHERE l.id = d.id)
                   FROM dead d) f
             GROUP BY 1, 2, 3 ORDER BY sum(f.retrying + f.dead) DESC, 1, 2, 3 LIMIT 100)
         SELECT jsonb_build_object(
@@ -47,4 +47,27 @@ BEGIN
                                                       'deadLetters', g.dead, 'example', nullif(g.example, ''))
                             FROM groups g))
         WHERE v_qid IS NOT NULL);
+END $$;
+
+-- Up to p_limit different encrypted errors of a queue, or with null of a tenant, among those that a selection would
+-- select without its text.
+CREATE OR REPLACE FUNCTION queen.encrypted_errors(
+    p_tenant uuid, p_queue text, p_selection queen.selection_v2, p_limit integer)
+RETURNS TABLE (digest text, error text)
+LANGUAGE plpgsql STABLE SET enable_seqscan = off AS $$
+BEGIN
+    p_selection.error := NULL;
+    RETURN QUERY
+    SELECT queen._error_field(e.error, 'text'), min(e.error COLLATE "C") COLLATE "default"
+    FROM (SELECT q.id FROM queen.queues q
+          WHERE q.id = ANY (queen._queue_ids(p_tenant, p_queue)) AND q.has_ciphertext OFFSET 0) q,
+         LATERAL (SELECT l.task, l.error_type, l.error FROM queen.log_dlq l WHERE l.queue_id = q.id
+                  UNION ALL
+                  SELECT j.task, j.error_type, j.errors -> -1 ->> 'error' FROM queen.jobs j
+                  WHERE j.queue_id = q.id AND j.errors IS NOT NULL
+                  UNION ALL
+                  SELECT (r.run).task, (r.run).error_type, (r.run).error
+                  FROM queen._scan_retrying(q.id, p_selection, NULL, NULL, queen._clock()) r WHERE r.selected) e
+    WHERE queen._is_encrypted_error(e.error) AND queen._selects_failure(p_selection, e.task, e.error_type, e.error)
+    GROUP BY 1 LIMIT p_limit;
 END $$;

@@ -143,3 +143,16 @@ LANGUAGE sql STABLE SET enable_seqscan = off AS $$
                                  CASE WHEN o = c.committed + 1 THEN (c.whole).last_error END, '')
                  FROM unnest(p_offsets) o LEFT JOIN queen._cursor(p_pid, p_group) c ON true)
 $$;
+
+-- Whether a queue whose messages were last found undecryptable at p_found_at still hides some. A broker hides them for
+-- up to an hour. Only the first runs are examined.
+CREATE OR REPLACE FUNCTION queen._awaits_key(p_qid uuid, p_found_at timestamptz, p_now timestamptz) RETURNS boolean
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
+SET enable_incremental_sort = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    v_all queen.selection_v2;
+BEGIN
+    RETURN p_found_at > p_now - interval '65 minutes' AND EXISTS (
+        SELECT FROM queen._scan_retrying(p_qid, v_all, NULL, 1000, p_now) r
+        WHERE (r.run).error_type = 'Undecryptable' AND queen._run_is_delayed(r.run, p_now));
+END $$;

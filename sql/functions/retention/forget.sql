@@ -39,6 +39,7 @@ DECLARE
     v_jobs    integer := queen._forget_jobs(v_now, p_limit);
     v_keys    integer;
     v_implied integer;
+    v_removed integer;
     v_letters integer;
 BEGIN
     DELETE FROM queen.log_timer_keys k WHERE k.ctid = ANY (ARRAY(
@@ -47,6 +48,9 @@ BEGIN
     DELETE FROM queen.log_implied i WHERE i.ctid = ANY (ARRAY(
         SELECT e.ctid FROM queen.log_implied e WHERE e.expires_at < v_now LIMIT p_limit FOR UPDATE SKIP LOCKED));
     GET DIAGNOSTICS v_implied = ROW_COUNT;
+    DELETE FROM queen.log_unreceived u WHERE u.ctid = ANY (ARRAY(
+        SELECT e.ctid FROM queen.log_unreceived e WHERE e.expires_at < v_now LIMIT p_limit FOR UPDATE SKIP LOCKED));
+    GET DIAGNOSTICS v_removed = ROW_COUNT;
     DELETE FROM queen.deleted_queues d WHERE d.ctid = ANY (ARRAY(
         SELECT e.ctid FROM queen.deleted_queues e WHERE e.until < v_now FOR UPDATE SKIP LOCKED));
     WITH forgotten AS (

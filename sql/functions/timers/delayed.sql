@@ -42,3 +42,14 @@ BEGIN
     WHERE q.dedup_window_seconds IS DISTINCT FROM 0
     ON CONFLICT (tenant_id, queue, timer_key) DO UPDATE SET expires_at = excluded.expires_at, task = excluded.task;
 END $$;
+
+-- Frees the ids of delayed pushes that have been deleted before their time.
+CREATE OR REPLACE FUNCTION queen._free_timer_keys(p_tenant uuid, p_queue text, p_keys text[]) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    DELETE FROM queen.log_timer_keys k WHERE k.ctid = ANY (ARRAY(
+        SELECT l.ctid FROM unnest(p_keys) AS u (key), LATERAL (
+            SELECT l.ctid FROM queen.log_timer_keys l
+            WHERE l.tenant_id = p_tenant AND l.queue = p_queue COLLATE "C" AND l.timer_key = u.key COLLATE "C"
+            OFFSET 0) l));
+END $$;

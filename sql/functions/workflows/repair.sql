@@ -86,11 +86,25 @@ RETURNS TABLE (queue text, dead_letters uuid[])
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
     RETURN QUERY
-    SELECT (SELECT q.name::text FROM queen.queues q WHERE q.id = c.queue_id), array_agg(l.id ORDER BY c.step, c.n)
+    SELECT (SELECT q.name::text FROM queen.queues q WHERE q.id = c.queue_id),
+           queen._in_stored_order(array_agg(l.id))
     FROM queen._find_job(p_tenant, p_queue, p_id) j,
          LATERAL (SELECT * FROM queen.job_children c WHERE c.run_id = j.run_id AND c.outcome = 'dead' OFFSET 0) c,
          LATERAL (SELECT queen._dead_letter_of(k) AS id FROM queen._child_job(c) k OFFSET 0) l
     WHERE l.id IS NOT NULL GROUP BY c.queue_id;
+END $$;
+
+-- The dead letters among p_ids whose jobs have died of a child that is still dead, and is not among p_ids.
+CREATE OR REPLACE FUNCTION queen.parents_of_dead_children(p_ids uuid[]) RETURNS SETOF uuid
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY
+    SELECT u.id FROM unnest(p_ids) AS u (id),
+         LATERAL (SELECT queen._job_behind(l) AS job FROM queen.log_dlq l WHERE l.id = u.id OFFSET 0) p
+    WHERE EXISTS (SELECT FROM queen.job_children c,
+                       LATERAL (SELECT queen._dead_letter_of(k) AS id FROM queen._child_job(c) k OFFSET 0) l
+                  WHERE c.run_id = (p.job).run_id AND c.step = queen._failed_step(p.job) COLLATE "C"
+                    AND c.outcome = 'dead' AND l.id IS NOT NULL AND l.id <> ALL (p_ids) OFFSET 0);
 END $$;
 
 -- Prepares the retry of a job if it is dead and can be replayed: forgets steps, and keeps any hook from compensating.

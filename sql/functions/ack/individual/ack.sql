@@ -57,6 +57,8 @@ BEGIN
     p_run := queen._released(p_run, v_at, queen._postpones(p_ack.status));
     IF p_ack.status = 'interrupted' THEN
         p_run.interrupted := true;
+    ELSIF p_ack.status = 'undecryptable' THEN
+        p_run.error_type := 'Undecryptable';
     END IF;
     p_run.task := coalesce(p_ack.task, p_run.task);
     IF queen._kept_error(p_ack) IS NOT NULL OR p_ack.error_type IS NOT NULL THEN

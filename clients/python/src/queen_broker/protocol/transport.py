@@ -110,14 +110,17 @@ class Transport:
         path = path if path.startswith("/") else f"/api/v1/{path}"
         method = method or ("GET" if body is None else "POST")
         permits = self._poll_permits if is_poll else self._permits
+        first_sent: float | None = None
 
         async def send(address: Address) -> Any:
+            nonlocal first_sent
             timeout = wait + _timeout_until(deadline)
             permit: Any = nullcontext() if wait else permits
             async with permit:
+                earlier, first_sent = first_sent, first_sent or time.monotonic()
                 return await self._with_token(partial(
                     self._send, address, method, path, body, expect, timeout, on_headers,
-                    read or parse))
+                    read or parse, first_sent=earlier))
 
         return await self._repeat(send, deadline, max_pause, must_wait)
 
@@ -212,15 +215,19 @@ class Transport:
     async def _send(
         self, address: Address, method: str, path: str, body: str | None, expect: str | None,
         timeout: float, on_headers: OnHeaders | None, read: Callable[[str], Any],
-        token: str | None,
+        token: str | None, first_sent: float | None = None,
     ) -> Any:
         data = None if body is None else body.encode()
+        headers = address.credentials(token)
+        if first_sent is not None:  # a resend must not bring back a job that has been purged since
+            age = round((time.monotonic() - first_sent) * 1000)
+            headers = {**headers, "x-queen-resent-after": str(age)}
         # A download may take any time while it makes progress. aiohttp does not report the
         # progress of an upload, so that gets time for its size.
         total = timeout + len(data) / _SLOWEST_UPLOAD if data else None
         async with self._session.request(
             method, address.url + path, data=data, proxy=address.proxy, allow_redirects=False,
-            headers=address.credentials(token),
+            headers=headers,
             timeout=aiohttp.ClientTimeout(total=total, connect=timeout, sock_read=total or timeout,
                                           sock_connect=_CONNECT_TIMEOUT),
         ) as response:

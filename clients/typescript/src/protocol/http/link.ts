@@ -26,6 +26,8 @@ export interface Request {
   readonly waits: boolean;
   readonly signal?: AbortSignal;
   readonly onHeaders?: () => void;
+  /** Shared by the attempts of a request. It gets the time of the first. */
+  readonly sent?: { at?: number };
 }
 
 export interface Response {
@@ -74,6 +76,12 @@ export class Link {
     if (token) {
       headers.authorization = `Bearer ${token}`;
       if (this.#broker.basic) headers['proxy-authorization'] ??= this.#broker.basic;
+    }
+    // A resend must not bring back a job that has been purged since.
+    if (request.sent?.at !== undefined) {
+      headers['x-queen-resent-after'] = String(Math.round(performance.now() - request.sent.at));
+    } else if (request.sent) {
+      request.sent.at = performance.now();
     }
     const agent = this.#agents[request.waits ? 1 : 0];
     let abort = () => {};

@@ -92,7 +92,8 @@ export class Transport {
   /** Like `request`, but also returns the text and the headers of the response. */
   async exchange<T>(path: string, request: Request): Promise<Response & { body: T }> {
     if (this.#versionCheck?.hasPassed === false) await this.checkVersion(request);
-    return this.#repeat(request, (link) => this.#attempt<T>(link, path, request));
+    const sent = {};
+    return this.#repeat(request, (link) => this.#attempt<T>(link, path, request, sent));
   }
 
   /**
@@ -163,15 +164,15 @@ export class Transport {
     }
   }
 
-  async #attempt<T>(link: Link, path: string, request: Request): Promise<Response & { body: T }> {
-    const response = this.#withExactNumbers(await this.#send(link, path, request));
+  async #attempt<T>(link: Link, path: string, request: Request, sent = {}): Promise<Response & { body: T }> {
+    const response = this.#withExactNumbers(await this.#send(link, path, request, sent));
     const unparsed = response.status === 200 && request.unparsed?.(response.text);
     const body = (unparsed ? undefined : parse(response, request.expect)) as T;
     this.#noteSuccess(link, response);
     return { ...response, body };
   }
 
-  async #send(link: Link, path: string, options: Request): Promise<Response> {
+  async #send(link: Link, path: string, options: Request, sent: { at?: number }): Promise<Response> {
     const { body, waitMs = 0, signal, onHeaders } = options;
     const request = {
       method: options.method ?? (body === undefined ? 'GET' : 'POST'),
@@ -182,6 +183,7 @@ export class Transport {
       waits: waitMs > 0,
       signal,
       onHeaders,
+      sent,
     };
     const response = await link.send(request);
     if (response.status !== 401 || !request.token) return response;
