@@ -1,8 +1,8 @@
 // Commands that intervene in the delivery of a queue or of single messages.
 #include "cli/command.hpp"
 #include "cli/json_text.hpp"
-#include "cli/text_table.hpp"
 #include "cli/message_cells.hpp"
+#include "cli/text_table.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,16 +1,16 @@
+#include "base/text/formatted.hpp"
+#include "base/text/text.hpp"
 #include "cli/command.hpp"
 #include "cli/json_text.hpp"
 #include "cli/message_cells.hpp"
 #include "cli/safeguards.hpp"
 #include "cli/selection.hpp"
 #include "cli/text_table.hpp"
-#include "base/text/formatted.hpp"
-#include "base/text/text.hpp"
 
-#include <array>
-#include <ostream>
 #include <algorithm>
+#include <array>
 #include <map>
+#include <ostream>
 #include <ranges>
 
 namespace queen::ctl {
@@ -130,7 +130,8 @@ Result<std::vector<std::string>> in_first_order(Session& session, std::vector<st
                 letters.at(i)["offset"].integer().value_or(0);
         }
     }
-    std::ranges::stable_sort(ids, {}, [&](const std::string& id) { return offsets[parse_uuid(id)]; });
+    std::ranges::stable_sort(ids, {},
+                             [&](const std::string& id) { return offsets[parse_uuid(id)]; });
     return ids;
 }
 

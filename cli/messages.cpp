@@ -8,6 +8,7 @@
 
 #include <Poco/Exception.h>
 #include <Poco/RegularExpression.h>
+#include <Poco/UTF8String.h>
 
 namespace queen::ctl {
 namespace {
@@ -91,14 +92,31 @@ struct MessageMaker::Impl {
 
 namespace {
 
+/// The only member whose name differs from `name` in case alone, as a spreadsheet's header may.
+json::Value member_in_any_case(json::Value object, const std::string& name) {
+    std::vector<json::Value> found;
+    for (std::size_t i = 0; object.is(json::Kind::object) && i < object.size(); ++i) {
+        if (Poco::UTF8::icompare(std::string(object.key_at(i)), name) == 0) {
+            found.push_back(object.value_at(i));
+        }
+    }
+    return found.size() == 1 ? found.front() : json::Value();
+}
+
 /// The text of a member that can be a name: a string or a number.
 Result<std::string> name_at(json::Value value, const std::string& path) {
     json::Value member = at_path(value, path);
     if (member.is(json::Kind::missing)) {
         member = value[path]; // a name with a dot, such as a CSV column
     }
+    if (member.is(json::Kind::missing)) {
+        member = member_in_any_case(value, path);
+    }
     switch (member.kind()) {
     case json::Kind::string:
+        if (member.string().empty()) {
+            return fail(Errc::not_found, "field " + path + " is empty");
+        }
         return std::string(member.string());
     case json::Kind::number:
         return std::string(member.raw_number());
@@ -196,9 +214,10 @@ Result<std::optional<Message>> MessageMaker::read(std::int64_t line, std::string
     }
     const std::string whole(text);
     const MessageRules& rules = impl_->rules;
-    if (!rules.raw && !is_json(text)) {
-        return fail(Errc::corrupt, "is not JSON; use --raw for text, --format csv for CSV, or `jq "
-                                   "-c` for a document of several lines");
+    if (const auto parsed = rules.raw ? Result<void>() : json::check(text); !parsed) {
+        return fail(Errc::corrupt, "is not JSON (" + parsed.error().message +
+                                       "); use --raw for text, --format csv for CSV, or `jq -c` "
+                                       "for a document of several lines");
     }
     const bool needs_fields = !rules.partition_field.empty() || !rules.transaction_field.empty();
     std::optional<json::Document> document;

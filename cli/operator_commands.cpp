@@ -1,8 +1,8 @@
 // Commands for workers, schedules and limits.
 #include "cli/command.hpp"
 #include "cli/json_text.hpp"
-#include "cli/text_table.hpp"
 #include "cli/message_cells.hpp"
+#include "cli/text_table.hpp"
 
 #include <array>
 
@@ -364,8 +364,7 @@ Result<Exit> limits_purge(Session& session) {
         return fail(reply.error());
     }
     if (!session.json()) {
-        session.terminal.out << printable(key + purge_summary(reply->document.root()))
-                             << "\n";
+        session.terminal.out << printable(key + purge_summary(reply->document.root())) << "\n";
     }
     return Exit::ok;
 }

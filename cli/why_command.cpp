@@ -120,6 +120,9 @@ void print_one_queue(Terminal& terminal, json::Value report) {
         terminal.out << "\n"
                      << wrap_to(report["backlogs"].at(i)["message"].string(), terminal.columns);
     }
+    if (report["routesDiffer"].boolean() == true) {
+        terminal.out << "\nThe brokers have different routes. `queenctl candidates` shows them.\n";
+    }
     print_slot_holders(terminal.out, conditions);
     print_suspended_jobs(terminal.out, report["suspended"]);
 }

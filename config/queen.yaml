@@ -130,7 +130,7 @@ metrics:
 
 switches:
   # Interval between reloads of the maintenance and timer switches. A change made on another broker
-  # takes effect here within this time. [100ms to 1h]
+  # takes effect here within this time at the latest, and usually within a second. [100ms to 1h]
   # Environment: QUEEN_CACHE_REFRESH_INTERVAL_MS (ms)
   refresh: 60s
 

@@ -24,6 +24,9 @@ struct Finding {
 std::vector<Finding> check_database(const Database& database, std::size_t pool_size,
                                     std::chrono::seconds max_age);
 
+/// Whether the live brokers have the same routes.
+Finding check_routes(const Database& database);
+
 /// Tries the keys on the encrypted data of the database and the spool. It reports that a key is not
 /// needed only if it has read everything.
 Finding check_keys(const Database& database, const settings::Settings& settings, Coverage wanted);

@@ -181,4 +181,18 @@ std::vector<Finding> check_database(const Database& database, std::size_t pool_s
     return findings;
 }
 
+Finding check_routes(const Database& database) {
+    const auto differ = database.text(
+        {"routes_differ", "select 'yes' where queen._routes_differ(queen._clock())"}, {});
+    if (!differ) {
+        return {"routes", Status::skipped, differ.error().message,
+                "Start a broker of this release, which installs the schema."};
+    }
+    if (differ->empty()) {
+        return {"routes", Status::ok, "no two brokers have different routes"};
+    }
+    return {"routes", Status::warning, "the brokers have different routes",
+            "Give all the same configuration, and reload each. See queenctl candidates."};
+}
+
 } // namespace queen::ctl

@@ -37,6 +37,7 @@ std::vector<Finding> examine(const settings::Settings& settings, pid_t broker,
                         {"database", Status::ok,
                          formatted("PostgreSQL {}, {}", database->major(),
                                    store::describe_conninfo(database->conninfo))});
+        findings.push_back(check_routes(*database));
         findings.push_back(check_keys(*database, settings, coverage));
         if (broker == 0 && settings.database.embedded) {
             std::ifstream(settings.data_directory + "/queend.lock") >> broker;

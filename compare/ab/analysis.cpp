@@ -172,6 +172,10 @@ Verdict verdict_of(const Experiment& experiment, const Case& test) {
     if (!a.completed() && !b.completed()) {
         return {.text = "no result: neither side completed"};
     }
+    // Other processes can slow either side down, but they cannot make it fail.
+    if (was_busy(test) && a.status != Status::failed && b.status != Status::failed) {
+        return {.text = "undecided: the machine was busy, so repeat the run", .undecided = true};
+    }
     if (!a.completed() || !b.completed()) {
         const std::size_t loser = a.completed() ? 1 : 0;
         const bool slow = test.outcomes[loser].status == Status::too_slow;
@@ -182,26 +186,25 @@ Verdict verdict_of(const Experiment& experiment, const Case& test) {
         return {.text = "no winner: " + test.replay->missing_evidence};
     }
     const Row row = deciding_row(test);
-    const bool busy = was_busy(test);
     if (test.replay && test.deciding.empty()) {
         if (const auto trade_off =
                 describe_trade_off(row_of(test, "throughput").difference(),
                                    row_of(test, has_customers(test) ? "wait" : "p99").difference(),
                                    {experiment.sides[0].label, experiment.sides[1].label})) {
-            return {.text = *trade_off + (busy ? kBusy : "")};
+            return {.text = *trade_off};
         }
     }
     if (!row.better && row.difference().largest_ratio() > kLargestMissedRatio) {
         return {.text = "undecided: the interval of " + row.metric.name +
-                        " is too wide, so run more rounds" + (busy ? kBusy : ""),
+                        " is too wide, so run more rounds",
                 .undecided = true};
     }
     if (!row.better) {
-        return {.text = "no difference in " + row.metric.name + (busy ? kBusy : "")};
+        return {.text = "no difference in " + row.metric.name};
     }
     std::vector<Difference> all;
     std::ranges::transform(rows_of(test), std::back_inserter(all), &Row::difference);
-    return winner(*row.better, describe_win(row.difference(), all) + (busy ? kBusy : ""));
+    return winner(*row.better, describe_win(row.difference(), all));
 }
 
 std::string overall_verdict(const Experiment& experiment) {

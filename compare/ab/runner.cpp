@@ -213,6 +213,12 @@ void run_case(Experiment& experiment, Case& test, std::ostream& progress) {
     }
 }
 
+/// Whether a side has kept up at first, and was then too slow. A pause of the machine does that
+/// too.
+bool was_late_once(const Outcome& outcome) {
+    return outcome.status == Status::too_slow && outcome.warm;
+}
+
 } // namespace
 
 void run_experiment(Experiment& experiment, std::ostream& progress) {
@@ -229,6 +235,12 @@ void run_experiment(Experiment& experiment, std::ostream& progress) {
                      << ctl::printable(title_of(series, test)) << " ("
                      << format_number(to_seconds(remaining)) << " s of measurement left)\n";
             run_case(experiment, test, progress);
+            if (std::ranges::any_of(test.outcomes, was_late_once)) {
+                progress << "  a round was late, so the case is repeated\n";
+                test.outcomes = {};
+                test.load.reset();
+                run_case(experiment, test, progress);
+            }
             progress << "  " << verdict_of(experiment, test).text << "\n";
             remaining -= length_of(test);
         }

@@ -19,6 +19,7 @@
 #include "broker/enqueue/relay.hpp"
 #include "broker/fetch/fetcher.hpp"
 #include "broker/groups/cursor_changes.hpp"
+#include "broker/jobs/hidden_messages.hpp"
 #include "broker/kv/kv.hpp"
 #include "broker/long_polling/announce.hpp"
 #include "broker/long_polling/parking.hpp"
@@ -60,7 +61,6 @@
 #include "store/pool/disk_guard.hpp"
 #include "store/pool/executor.hpp"
 #include "store/pool/pooled_database.hpp"
-#include "broker/jobs/hidden_messages.hpp"
 
 #include <Poco/Logger.h>
 

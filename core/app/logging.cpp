@@ -10,10 +10,12 @@
 #include <Poco/Formatter.h>
 #include <Poco/Logger.h>
 #include <Poco/Message.h>
+#include <Poco/String.h>
 #include <unistd.h>
 
 #include <array>
 #include <atomic>
+#include <cstdio>
 #include <mutex>
 
 namespace queen::app {
@@ -110,6 +112,21 @@ void start_logging(const std::string& level, bool json) {
     const Poco::AutoPtr<Poco::Channel> channel(new WriterChannel(*log_writer, formatter));
     Poco::Logger::root().setChannel(channel);
     Poco::Logger::root().setLevel(level);
+}
+
+void log_libpq_warnings() {
+    const auto write = [](void*, const char* bytes, std::size_t size) -> ssize_t {
+        const std::string_view text(bytes, size);
+        if (!text.starts_with("WARNING: ")) { // such as the last words of a crash
+            return ::write(STDERR_FILENO, bytes, size);
+        }
+        Poco::Logger::get("queen.store").warning(Poco::trim(std::string(text)));
+        return std::ssize(text);
+    };
+    if (FILE* stream = fopencookie(nullptr, "w", {nullptr, write, nullptr, nullptr})) {
+        std::setvbuf(stream, nullptr, _IONBF, 0);
+        stderr = stream;
+    }
 }
 
 void flush_log() {

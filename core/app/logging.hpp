@@ -9,6 +9,10 @@ namespace queen::app {
 /// @param level Poco's word: fatal, critical, error, warning, notice, information, debug, trace
 void start_logging(const std::string& level, bool json);
 
+/// Turns the warnings that libpq prints to `stderr` into log records. It prints those of a login,
+/// because a connection has no notice receiver yet. Call it before any thread uses `stderr`.
+void log_libpq_warnings();
+
 /// Waits until the lines logged so far are written, but for at most two seconds.
 void flush_log();
 

@@ -138,6 +138,7 @@ int run(const CommandLine& line) {
     }
     const auto& settings = loaded->settings;
     start_logging(settings.log_level, settings.log_json);
+    log_libpq_warnings();
     auto& logger = Poco::Logger::get("queend");
     for (const auto& warning : loaded->warnings) {
         logger.warning(warning);

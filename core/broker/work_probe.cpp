@@ -29,6 +29,11 @@ select array(
     union all
     (select 'peers' from queen.brokers offset 1 limit 1)
     union all
+    (select 'switches' from queen.system_state
+     where key in ('maintenance_mode', 'pop_maintenance_mode', 'timers_schedule_enabled',
+                   'timers_fire_enabled', 'kv_enabled')
+       and updated_at > queen._clock() - interval '5 s' limit 1)
+    union all
     select task from queen.maintenance_leases
     where enabled and greatest(next_due_at, lease_until) <= queen._clock()))sql",
     {.lane = store::Lane::pop, .repeat = store::Repeat::once}};

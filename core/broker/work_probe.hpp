@@ -21,10 +21,11 @@ namespace queen::broker {
 class WorkProbe {
 public:
     // The subjects. A due maintenance task is a subject too, under its name.
-    static constexpr const char* kStaging = "staging"; ///< queen.enqueue has been used
-    static constexpr const char* kChecks = "checks";   ///< a job's check or a notice is due
-    static constexpr const char* kLimits = "limits";   ///< a queue has maxPending
-    static constexpr const char* kPeers = "peers";     ///< another broker is running
+    static constexpr const char* kStaging = "staging";   ///< queen.enqueue has been used
+    static constexpr const char* kChecks = "checks";     ///< a job's check or a notice is due
+    static constexpr const char* kLimits = "limits";     ///< a queue has maxPending
+    static constexpr const char* kPeers = "peers";       ///< another broker is running
+    static constexpr const char* kSwitches = "switches"; ///< one has just been set
 
     /// The documented delay of a job's check.
     static constexpr std::chrono::milliseconds kLongestInterval{400};

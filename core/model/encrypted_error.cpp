@@ -44,8 +44,10 @@ std::string with_readable_errors(std::string jsonb, const Cipher* cipher) {
         }
         readable.append(jsonb, done, first - done);
         done = last + kEnd.size();
-        const auto error = json::Document::parse(std::string_view(jsonb).substr(first, done - first));
-        readable += json::quoted(readable_error(error ? error->root().string() : kEncryptedError, cipher));
+        const auto error =
+            json::Document::parse(std::string_view(jsonb).substr(first, done - first));
+        readable +=
+            json::quoted(readable_error(error ? error->root().string() : kEncryptedError, cipher));
     }
     return done == 0 ? std::move(jsonb) : readable.append(jsonb, done);
 }

@@ -1,10 +1,10 @@
 #pragma once
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <mutex>
 #include <optional>
 #include <string>
-#include <chrono>
 
 namespace queen {
 

@@ -98,7 +98,8 @@ std::string loader_text(std::string text, const std::string& by_descriptor,
 }
 
 /// Loads the open file unless it is already loaded, and returns its entry point.
-Result<const void*> map_entry(const std::string& path, Descriptor& file, const FileVersion& version) {
+Result<const void*> map_entry(const std::string& path, Descriptor& file,
+                              const FileVersion& version) {
     Mapped& all = mapped();
     const std::lock_guard lock(all.mutex);
     auto found = all.libraries.find(version);
@@ -226,7 +227,8 @@ Library::open_copy(Descriptor copy, const FileVersion& version, const std::strin
     library->version_ = version;
     const bool isolates =
         isolation::is_enabled() && isolate.value_or(is_isolated_by_default(*stamp));
-    if (const auto read = isolates ? library->examine_in_child(std::move(copy)) : library->map(copy);
+    if (const auto read =
+            isolates ? library->examine_in_child(std::move(copy)) : library->map(copy);
         !read) {
         return fail(read.error());
     }

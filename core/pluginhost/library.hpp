@@ -66,9 +66,9 @@ public:
 
 private:
     Library() = default;
-    static Result<std::shared_ptr<const Library>> open_copy(Descriptor copy, const FileVersion& version, const std::string& path,
-                                                       const HostBuild& host,
-                                                       std::optional<bool> isolate);
+    static Result<std::shared_ptr<const Library>>
+    open_copy(Descriptor copy, const FileVersion& version, const std::string& path,
+              const HostBuild& host, std::optional<bool> isolate);
     Result<void> map(Descriptor& file);
     Result<void> examine_in_child(Descriptor copy);
     Result<void> read_entry(const void* symbol);

@@ -285,10 +285,9 @@ std::vector<NamedSource> PluginHost::sources() const {
     std::vector<NamedSource> out;
     for (const Plugin& plugin : plugins_) {
         if (plugin.source != nullptr) {
-            out.push_back({plugin.name, plugin.source,
-                           plugin.isolated ? plugin.isolated->health() : nullptr,
-                           content_of(*plugin.library, plugin.options),
- plugin.library->stamp().plugin_id});
+            out.push_back(
+                {plugin.name, plugin.source, plugin.isolated ? plugin.isolated->health() : nullptr,
+                 content_of(*plugin.library, plugin.options), plugin.library->stamp().plugin_id});
         }
     }
     return out;

@@ -146,7 +146,7 @@ groups:
           description: *why
 
       - alert: QueenQueueNeedsOperator
-        expr: max by (job, tenant, queue, reason) (max_over_time(queen_queue_condition{reason=~"paused|maintenance|frozen|dead_letters|messages_unread|declaration_failed|declaration_conflict"}[2m]))
+        expr: max by (job, tenant, queue, reason) (max_over_time(queen_queue_condition{reason=~"paused|maintenance|frozen|dead_letters|messages_unread|zone_missing|declaration_failed|declaration_conflict"}[2m]))
         for: 30m
         labels: {severity: warning}
         annotations:

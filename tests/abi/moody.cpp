@@ -58,7 +58,7 @@ class Moody final : public plugin::CandidateSource {
 public:
     explicit Moody(plugin::Host& host)
         : host_(host), withholds_(host.boolean("withholds")), at_end_(host.string("at_end")),
- at_peek_(host.string("at_peek")) {
+          at_peek_(host.string("at_peek")) {
         misbehave(host.string("at_start"));
     }
     Moody(const Moody&) = delete;

@@ -27,7 +27,8 @@ TEST(Messages, JsonLinesAreKeptByteForByteAndRawOnesBecomeStrings) {
     EXPECT_EQ(message({}, "{\"a\" : 1.0}").payload, "{\"a\" : 1.0}");
     EXPECT_EQ(message({}, " 12345678901234567890 ").payload, " 12345678901234567890 ");
     EXPECT_EQ(message({}, "null").payload, "null");
-    EXPECT_THAT(fault({}, "{\"a\":1"), HasSubstr("is not JSON; use --raw"));
+    EXPECT_THAT(fault({}, "{\"a\":1"), HasSubstr("); use --raw"));
+    EXPECT_THAT(fault({}, R"({"a":1,})"), testing::ContainsRegex("is not JSON .* 7"));
     EXPECT_EQ(message({.raw = true}, "GET /a \"b\"\t\xc3\xa9").payload,
               "\"GET /a \\\"b\\\"\\t\xc3\xa9\"");
     EXPECT_EQ(message({.raw = true}, "a\r").payload, "\"a\"");
@@ -64,6 +65,14 @@ TEST(Messages, PartitionsComeFromOnePlace) {
     EXPECT_EQ(message(with_default, R"({"a":1})").partition, "d");
     // A field of the wrong type is a fault of the data, not a missing one.
     EXPECT_THAT(fault(with_default, R"({"a":{"b":true}})"), HasSubstr("neither"));
+}
+
+TEST(Messages, AFieldMatchesInAnyCaseAndMustNotBeEmpty) {
+    const MessageRules rules{.partition_field = "customer"};
+    EXPECT_EQ(message(rules, R"({"CUSTOMER":"a"})").partition, "a");
+    EXPECT_EQ(message(rules, R"({"CUSTOMER":"a","customer":"b"})").partition, "b");
+    EXPECT_THAT(fault(rules, R"({"CUSTOMER":"a","Customer":"b"})"), HasSubstr("has no field"));
+    EXPECT_EQ(fault(rules, R"({"customer":""})"), "no partition: field customer is empty");
 }
 
 TEST(Messages, ExpressionsTakeTheirFirstGroup) {

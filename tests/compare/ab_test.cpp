@@ -106,7 +106,9 @@ TEST(AbReport, WarnsOfABusyMachine) {
                 HasSubstr("other processes used 40% of the CPUs, so repeat the run"));
     Case won = with_cpu({2, 2.01}, {1, 1.01});
     won.load = test.load;
-    EXPECT_THAT(verdict({won}), HasSubstr("the machine was busy"));
+    EXPECT_EQ(verdict({won}), "undecided: the machine was busy, so repeat the run");
+    won.outcomes[0].status = Status::too_slow;
+    EXPECT_EQ(verdict({won}), "undecided: the machine was busy, so repeat the run");
     EXPECT_THAT(verdict({won, test}), HasSubstr("the machine was busy"));
 }
 

@@ -43,7 +43,7 @@ TEST_F(Pooler, SettingsApplyToEachTransactionAndDoNotReachOtherClients) {
         create constraint trigger at_commit after insert on queen.log_segments initially deferred
             for each row execute function public.note())sql");
     Api(broker.port()).push_ids("q", "p", {"a"});
-    EXPECT_EQ(sql.one("table public.seen"), "on 0 read committed");
+    EXPECT_EQ(sql.one("table public.seen"), "on 33s read committed");
 
     SqlSession neighbour(pooler.conninfo(database));
     for (int backend = 0; backend < 3; ++backend) {

@@ -98,7 +98,8 @@ TEST(RouteSyntax, AnUnreachableRouteGivesAWarning) {
     EXPECT_THAT(load(routes(narrow + wide)).value().warnings, IsEmpty());
 }
 
-// Results and the stops of schema 13 are stored under this text, and it seeds the order of the arms.
+// Results and the stops of schema 13 are stored under this text, and it seeds the order of the
+// arms.
 TEST(RouteSyntax, TheTextOfAGuardedRouteStaysTheSame) {
     const auto loaded = load(routes("{split: {guard: true, targets: 'gold/*:p95=5s,p50=1s', "
                                     "period: 30000ms, b: sqlscan, a: hotlist}, queue: exports}"));

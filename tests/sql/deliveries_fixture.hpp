@@ -119,10 +119,9 @@ protected:
         SqlArg until = nullptr;
         SqlArg next = nullptr;
         do {
-            const auto step =
-                sql.query("select messages, until, next "
-"from queen.purge_step($1, 'q', $2, $3, $4)",
-                          {kTenant, until, next, rows_per_step});
+            const auto step = sql.query("select messages, until, next "
+                                        "from queen.purge_step($1, 'q', $2, $3, $4)",
+                                        {kTenant, until, next, rows_per_step});
             messages += step.integer(0, 0);
             until = step.get(0, 1);
             next = step.null(0, 2) ? SqlArg(nullptr) : SqlArg(step.get(0, 2));

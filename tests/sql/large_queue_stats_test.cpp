@@ -248,9 +248,8 @@ TEST_F(ChangedPartitions, RandomChangesGiveTheStatisticsOfAFullCount) {
             sql.query("select queen.log_seek_consumer_group_v1($1, 'q', $2, $3)",
                       {group, false, "2030-01-01Z"});
         } else if (kind == 10) {
-            sql.script(any(2) == 0
-                           ? "select queen.purge_step(tests.tenant(), 'q', null, null)"
-                           : "select queen.log_delete_consumer_group_v1('g1')");
+            sql.script(any(2) == 0 ? "select queen.purge_step(tests.tenant(), 'q', null, null)"
+                                   : "select queen.log_delete_consumer_group_v1('g1')");
         } else if (kind == 11) {
             sql.script("delete from queen.log_dlq");
         } // otherwise only time passes

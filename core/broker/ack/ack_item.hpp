@@ -50,8 +50,8 @@ struct AckItem {
     std::optional<std::chrono::milliseconds> duration{}, wait{};
     /// What a `postponed` holds for its delay, apart from its own message.
     enum class Hold { nothing, partition, queue } hold = Hold::nothing;
-    bool started = true;      ///< false: the job never ran, so its rates get their charge back
-    bool interrupted = false; ///< a `postponed` of a job that had started; later pops report that
+    bool started = true;        ///< false: the job never ran, so its rates get their charge back
+    bool interrupted = false;   ///< a `postponed` of a job that had started; later pops report that
     bool undecryptable = false; ///< a `postponed` that a broker with the message's key may end
 
     /// The queue is not known yet, so a broker with a key encrypts every result.

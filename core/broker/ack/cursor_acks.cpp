@@ -13,7 +13,9 @@ AckArgument ack_argument(std::size_t set, const LeasedCursor& cursor, const AckI
             cursor.lease,
             hash == TxnHash{} ? std::nullopt : std::optional<store::Bytea>(hash.view()),
             item.offset,
-            item.interrupted ? "interrupted" : item.undecryptable ? "undecryptable" : name_of(item.status),
+            item.interrupted     ? "interrupted"
+            : item.undecryptable ? "undecryptable"
+                                 : name_of(item.status),
             item.error,
             item.sql_delay(),
             item.result.empty() ? std::nullopt : std::optional<store::Bytea>(item.result),

@@ -1,7 +1,7 @@
 #include "broker/analytics/reports.hpp"
 
-#include "store/database.hpp"
 #include "broker/jobs/errors.hpp"
+#include "store/database.hpp"
 
 namespace queen::broker {
 namespace {

@@ -85,7 +85,7 @@ public:
         SourcePtr source;
         std::string library{};                                      ///< the name of its file
         std::vector<std::pair<std::string, std::string>> options{}; ///< as configured
-        std::shared_ptr<SourceHealth> health{};               ///< null unless it is isolated
+        std::shared_ptr<SourceHealth> health{};                     ///< null unless it is isolated
         std::string content{}; ///< a digest of its library and options
         std::string id{};      ///< of the plugin, such as "queen.hotlist"
     };

@@ -1,8 +1,8 @@
 #include "broker/dead_letters/bulk.hpp"
 
-#include "store/database.hpp"
 #include "broker/jobs/errors.hpp"
 #include "broker/push/encryption.hpp"
+#include "store/database.hpp"
 
 namespace queen::broker {
 namespace {

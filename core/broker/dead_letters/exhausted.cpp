@@ -3,15 +3,15 @@
 #include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
+#include "broker/jobs/errors.hpp"
 #include "broker/queues/redrive_origin.hpp"
 #include "broker/transactions/transaction.hpp"
+#include "model/encrypted_error.hpp"
 #include "model/encryption.hpp"
 #include "model/frame.hpp"
 #include "model/headers.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"
-#include "broker/jobs/errors.hpp"
-#include "model/encrypted_error.hpp"
 
 #include <deque>
 
@@ -154,7 +154,7 @@ Task<Result<void>> remove_exhausted(Database& database, Acks& acks, Transactions
         co_return fail(moved.error);
     }
     AckRequest request{std::string(messages.tenant), std::string(messages.group),
-                             acks_of(messages, AckStatus::dlq, found.errors, cipher)};
+                       acks_of(messages, AckStatus::dlq, found.errors, cipher)};
     std::vector<AckItem*> items;
     for (AckItem& item : request.items) {
         items.push_back(&item);

@@ -433,7 +433,8 @@ Task<BulkResult> Replayer::replay_all(std::string_view tenant, std::span<const U
         ids = ids.subspan(static_cast<std::size_t>(next - wanted.begin()));
         letters->erase(cut, letters->end());
         if (skips_doubtful) {
-            if (const auto skipped = co_await skip_doubtful(database_, *letters, result); !skipped) {
+            if (const auto skipped = co_await skip_doubtful(database_, *letters, result);
+                !skipped) {
                 result.error = skipped.error();
                 break;
             }

@@ -4,9 +4,9 @@
 #include "broker/jobs/payload_reader.hpp"
 #include "broker/push/encryption.hpp"
 #include "model/argument_filter.hpp"
+#include "model/encrypted_error.hpp"
 #include "model/job_fields.hpp"
 #include "store/database.hpp"
-#include "model/encrypted_error.hpp"
 
 namespace queen::broker {
 namespace {
@@ -56,8 +56,9 @@ std::string write_listed_jobs(const std::vector<ListedJobRow>& rows, const JobPa
         const auto content = payloads.read(row.payload);
         const std::string task = row.task.value_or(content ? task_of(*content) : "");
         if (page.selection.task.value_or(task) == task) {
-            out.raw(with_message(
-                with_readable_errors(*row.job, cipher), {task, content ? content->payload : "", payloads.transaction_id()}));
+            out.raw(
+                with_message(with_readable_errors(*row.job, cipher),
+                             {task, content ? content->payload : "", payloads.transaction_id()}));
             ++listed;
         }
         if (listed == page.limit || payloads.is_full()) {

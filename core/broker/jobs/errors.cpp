@@ -83,9 +83,10 @@ Task<Result<JobSelection>> with_encrypted_matches(Database& database, const Ciph
     if (!selection.error) {
         co_return std::move(selection);
     }
-    QUEEN_TRY(const auto errors,
-              database.run(kEncryptedErrors(tenant, queue, selection, kMaxSearchedErrors + 1)
-                               .owned_by(tenant)));
+    QUEEN_TRY(
+        const auto errors,
+        database.run(
+            kEncryptedErrors(tenant, queue, selection, kMaxSearchedErrors + 1).owned_by(tenant)));
     if (std::ssize(errors) > kMaxSearchedErrors) {
         co_return fail(Errc::invalid_argument,
                        formatted("a filter by text searches up to {} different encrypted errors; "

@@ -3,9 +3,9 @@
 #include "base/json/json.hpp"
 #include "broker/jobs/all_jobs.hpp"
 #include "broker/long_polling/announce.hpp"
-#include "store/database.hpp"
-#include "model/encrypted_error.hpp"
 #include "broker/push/encryption.hpp"
+#include "model/encrypted_error.hpp"
+#include "store/database.hpp"
 
 namespace queen::broker {
 namespace {
@@ -131,7 +131,8 @@ Task<Result<std::string>> find_jobs(Engine& engine, std::string_view tenant, std
     out.begin_object().key("jobs").begin_array();
     for (const FoundJob& each : found) {
         const ScannedPart::Match& match = part.matches.at(each.index);
-        out.raw(with_message(with_readable_errors(each.job, engine.encryption.cipher()), {match.task, match.payload, match.transaction_id}));
+        out.raw(with_message(with_readable_errors(each.job, engine.encryption.cipher()),
+                             {match.task, match.payload, match.transaction_id}));
     }
     write_scan_progress(out.end_array(), part);
     out.end_object();

@@ -16,19 +16,19 @@ struct HidingQueue {
     std::string tenant, name;
 };
 
-const store::Query<std::vector<HidingQueue>()> kHidingQueues{
-    "undecryptable_queues",
-    R"sql(
+const store::Query<std::vector<HidingQueue>()> kHidingQueues{"undecryptable_queues",
+                                                             R"sql(
 select q.tenant_id::text, q.name::text from queen.queue_events e join queen.queues q on q.id = e.queue_id
 where e.kind = 'undecryptable' and e.at > queen._clock() - interval '65 minutes')sql",
-    store::kRead};
+                                                             store::kRead};
 
 Task<Result<void>> reveal_hidden_messages(Engine& engine) {
     constexpr std::int32_t kRunsPerPage = 1'000;
     QUEEN_TRY(const auto queues, engine.database.run(kHidingQueues()));
     for (const HidingQueue& queue : queues) {
         JobPage page{queue.tenant, queue.name, {.error_type = "Undecryptable"}, {}, kRunsPerPage};
-        for (bool has_more = !engine.pop.held_back().lacks_key_of(queue_key(queue.tenant, queue.name));
+        for (bool has_more =
+                 !engine.pop.held_back().lacks_key_of(queue_key(queue.tenant, queue.name));
              has_more; has_more = page.after.has_value()) {
             const auto revealed = co_await run_retries(engine, page);
             page.after = revealed ? revealed->next : std::nullopt; // the next round tries again
@@ -40,7 +40,8 @@ Task<Result<void>> reveal_hidden_messages(Engine& engine) {
 } // namespace
 
 Task<> retry_undecryptable(Engine& engine, std::stop_token stop) {
-    constexpr Nanoseconds kFirstPause = std::chrono::seconds(1), kLongestPause = std::chrono::hours(1);
+    constexpr Nanoseconds kFirstPause = std::chrono::seconds(1),
+                          kLongestPause = std::chrono::hours(1);
     for (Nanoseconds pause = kFirstPause; !stop.stop_requested();) {
         const auto revealed = co_await reveal_hidden_messages(engine);
         co_await sleep_until(engine.ticker, engine.workers, engine.clock.now() + pause, stop);

@@ -8,9 +8,9 @@
 #include "broker/long_polling/announce.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timers.hpp"
+#include "model/encrypted_error.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"
-#include "model/encrypted_error.hpp"
 
 #include <algorithm>
 

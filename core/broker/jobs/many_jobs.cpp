@@ -2,13 +2,13 @@
 
 #include "base/json/json.hpp"
 #include "broker/groups/cursor_changes.hpp"
+#include "broker/jobs/errors.hpp"
 #include "broker/long_polling/announce.hpp"
+#include "broker/push/encryption.hpp"
 #include "broker/statistics/event_reporter.hpp"
 #include "broker/timers/timers.hpp"
 #include "model/names.hpp"
 #include "store/database.hpp"
-#include "broker/jobs/errors.hpp"
-#include "broker/push/encryption.hpp"
 
 namespace queen::broker {
 namespace {
@@ -102,11 +102,13 @@ Task<Report> list_jobs(Engine& engine, const JobPage& page, bool count) {
 
 Task<Report> search_retrying(Engine& engine, const JobPage& page, bool count) {
     QUEEN_TRY(const JobPage searched, searching_errors(engine, page));
-    co_return co_await decrypting_errors(engine, run_page(engine, kSearchRetrying, searched, count));
+    co_return co_await decrypting_errors(engine,
+                                         run_page(engine, kSearchRetrying, searched, count));
 }
 
 Task<Report> list_retrying(Engine& engine, const JobPage& page) {
-    return decrypting_errors(engine, engine.database.run(kListRetrying(page.tenant, page.queue, page.limit)));
+    return decrypting_errors(
+        engine, engine.database.run(kListRetrying(page.tenant, page.queue, page.limit)));
 }
 
 Task<Result<BulkResult>> change_jobs(Engine& engine, const JobPage& page, std::string_view action) {

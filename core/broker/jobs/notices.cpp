@@ -6,12 +6,12 @@
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timer_arguments.hpp"
 #include "broker/timers/timers.hpp"
+#include "model/encrypted_error.hpp"
 #include "model/frame.hpp"
 #include "model/headers.hpp"
 #include "model/names.hpp"
 #include "model/segment.hpp"
 #include "store/database.hpp"
-#include "model/encrypted_error.hpp"
 
 #include <map>
 
@@ -70,8 +70,8 @@ FailedPayload payload_of(const Notice& notice, const std::optional<Decoded>& seg
 std::optional<TimerOp> notice_timer(Engine& engine, const Notice& notice, FailedPayload failed) {
     const Cipher* cipher = engine.encryption.cipher();
     const std::string readable = with_readable_errors(notice.facts, cipher);
-    const bool encrypts = failed.encrypted || notice.encrypts ||
-                          (cipher != nullptr && readable != notice.facts);
+    const bool encrypts =
+        failed.encrypted || notice.encrypts || (cipher != nullptr && readable != notice.facts);
     const auto facts = json::Document::parse(readable);
     const JobName job{notice.tenant, facts ? facts->root()["queue"].string() : "", {}};
     if (!decrypt_value(engine, job, failed.stored, failed.encrypted) ||

@@ -1,8 +1,8 @@
 #include "broker/messages/dead_letters.hpp"
 
+#include "broker/jobs/errors.hpp"
 #include "broker/messages/message_view.hpp"
 #include "store/database.hpp"
-#include "broker/jobs/errors.hpp"
 
 namespace queen::broker {
 namespace {

@@ -2,9 +2,9 @@
 
 #include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
+#include "broker/jobs/errors.hpp"
 #include "broker/messages/message_queries.hpp"
 #include "store/database.hpp"
-#include "broker/jobs/errors.hpp"
 
 #include <span>
 

@@ -1,11 +1,11 @@
 #include "broker/messages/message_view.hpp"
 
 #include "base/text/text.hpp"
+#include "model/encrypted_error.hpp"
 #include "model/encryption.hpp"
 #include "model/hash.hpp"
 #include "model/headers.hpp"
 #include "model/job_fields.hpp"
-#include "model/encrypted_error.hpp"
 
 namespace queen::broker {
 namespace {
@@ -84,7 +84,8 @@ void write_deliveries(json::Writer& out, const PartitionState& state, Offset off
 
 void write_failure(json::Writer& out, const DeadLetter* letter, const Cipher* cipher) {
     out.key("errorMessage");
-    letter != nullptr && letter->error ? out.string(readable_error(*letter->error, cipher)) : out.null();
+    letter != nullptr && letter->error ? out.string(readable_error(*letter->error, cipher))
+                                       : out.null();
     out.key("retryCount").integer(letter != nullptr ? letter->retries : 0);
 }
 

@@ -1,6 +1,7 @@
 #include "broker/peers/switches.hpp"
 
 #include "base/await.hpp"
+#include "broker/work_probe.hpp"
 #include "store/database.hpp"
 
 #include <array>
@@ -67,6 +68,16 @@ Task<> Switches::run(std::stop_token stop) {
     for (auto delay = std::min(kFirstReload, options_.interval);; delay = options_.interval) {
         const bool due = co_await sleep_until(ticker_, workers_, clock_.now() + delay, stop);
         if (!due) {
+            co_return;
+        }
+        request_reload();
+    }
+}
+
+Task<> Switches::follow(WorkProbe& probe, std::stop_token stop) {
+    for (;;) {
+        co_await probe.wait_for(WorkProbe::kSwitches, stop);
+        if (stop.stop_requested()) {
             co_return;
         }
         request_reload();

@@ -1,8 +1,8 @@
 // The cluster-wide switches, which are stored in the database and cached by every broker.
 //
-// A change applies on the broker that makes it before the call returns. Other brokers see it at
-// their next periodic reload, or sooner if a mesh hint makes them reload. The value in a hint is
-// never trusted.
+// A change applies on the broker that makes it before the call returns. Other brokers reload
+// when their work probe finds it, or sooner after a mesh hint. The value in a hint is never
+// trusted. A periodic reload covers a broker that has missed both.
 #pragma once
 #include "base/async_mutex.hpp"
 #include "base/clock.hpp"
@@ -14,6 +14,8 @@
 #include <string_view>
 
 namespace queen::broker {
+
+class WorkProbe;
 
 /// The defaults apply to switches that were never set.
 struct SwitchStates {
@@ -54,6 +56,8 @@ public:
     void request_reload();
     /// Reloads periodically until a stop.
     Task<> run(std::stop_token stop);
+    /// Reloads whenever the probe finds a recent change, until a stop.
+    Task<> follow(WorkProbe& probe, std::stop_token stop);
 
     /// After an error the change may have been stored, so a reload follows.
     Task<Result<void>> set(SwitchKey key, bool enabled);

@@ -44,8 +44,9 @@ void Poll::choose_size(const std::optional<plugin::Readiness>& ready, bool confl
 
 std::optional<PollOutcome> Poll::hold_for_fuller_batch(Nanoseconds time,
                                                        std::optional<std::uint64_t> ready) {
-    const auto until =
-        request.wait && !pop.sweeps ? pop.fill.until(time, size.batch, ready, context.clock.now()) : std::nullopt;
+    const auto until = request.wait && !pop.sweeps
+                           ? pop.fill.until(time, size.batch, ready, context.clock.now())
+                           : std::nullopt;
     if (!until) {
         return std::nullopt;
     }

@@ -1,6 +1,7 @@
 #pragma once
 #include "base/burst_workers.hpp"
 #include "base/response_budget.hpp"
+#include "broker/candidates/source_threads.hpp"
 #include "broker/claims/consumer_batches.hpp"
 #include "broker/long_polling/announce.hpp"
 #include "broker/pop/consumers.hpp"
@@ -16,7 +17,6 @@
 #include "broker/pop/starvation_guard.hpp"
 #include "model/names.hpp"
 #include "model/uuid7.hpp"
-#include "broker/candidates/source_threads.hpp"
 
 #include <atomic>
 
@@ -90,7 +90,7 @@ struct PopState {
     Delivery::Info info;
     bool conflation_known = false;  ///< a claim has set the conflation flags of `info`
     bool removed_exhausted = false; ///< in this poll; other messages may have waited behind them
-    bool sweeps = false; ///< the next claim only sorts messages out; see decryption.hpp
+    bool sweeps = false;            ///< the next claim only sorts messages out; see decryption.hpp
     bool abandoned = false;         ///< the client left before anything was taken
 };
 

@@ -136,9 +136,11 @@ private:
 
     /// Turns to another source if the selection shows that this one is dead, late or paused.
     bool use_stand_in() {
-        const bool has_failed = selection_->paused() || (selection_->pick() == Pick::scan &&
-                                serving_->state() != SourceHealth::State::running);
-        ServingPtr other = has_failed ? context.sources.stand_in(*serving_, traits_.keyed) : nullptr;
+        const bool has_failed =
+            selection_->paused() ||
+            (selection_->pick() == Pick::scan && serving_->state() != SourceHealth::State::running);
+        ServingPtr other =
+            has_failed ? context.sources.stand_in(*serving_, traits_.keyed) : nullptr;
         if (!other) {
             return false;
         }
@@ -245,7 +247,8 @@ private:
             if (result.full_for || withholds_) { // the next pop finds out when it has to wake
                 co_return deliver(result, true);
             }
-            if (!known_pending_ || !(group_is_new_ || source_was_cold_) || reached_a_limit(result)) {
+            if (!known_pending_ || !(group_is_new_ || source_was_cold_) ||
+                reached_a_limit(result)) {
                 co_return deliver(result, more_is_ready(true));
             }
             // A source that is new to the group may know only a part of its backlog.
@@ -310,8 +313,8 @@ private:
                                 .source_idle = ready.state == ReadyState::nothing};
         if (withholds_ && !source_distrusted()) {
             if (ready.next_due != SteadyTime::max()) {
-                context.activity->events.add({request.tenant, request.queue, Event::throttled, request.group,
-                                              serving_->name});
+                context.activity->events.add({request.tenant, request.queue, Event::throttled,
+                                              request.group, serving_->name});
             }
             co_return empty;
         }
@@ -446,8 +449,8 @@ private:
         }
         const auto ready = co_await peek();
         co_return PollOutcome{.next_due = ready.state == ReadyState::ready
-                                ? context.clock.now() + polling::kRetryPause
-                                : ready.next_due};
+                                              ? context.clock.now() + polling::kRetryPause
+                                              : ready.next_due};
     }
 
     /// Reports the verdicts to the source, and notes whether the group is registered.
@@ -534,7 +537,7 @@ private:
     bool group_is_new_ = false;
     bool source_was_cold_ = false;
     bool stands_in_ = false; ///< `serving_` serves in place of the queue's own source
-    bool known_pending_; ///< the database has just found messages, whatever the source reports
+    bool known_pending_;     ///< the database has just found messages, whatever the source reports
 };
 
 } // namespace

@@ -7,10 +7,10 @@
 #include "broker/push/lost_race.hpp"
 #include "broker/segment_cache.hpp"
 
+#include <algorithm>
 #include <map>
 #include <new>
 #include <utility>
-#include <algorithm>
 
 namespace queen::broker {
 namespace {

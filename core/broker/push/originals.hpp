@@ -1,8 +1,8 @@
 // Finds out what has taken the id of a duplicate.
 #pragma once
+#include "broker/push/freed_ids.hpp"
 #include "broker/push/push_request.hpp"
 #include "broker/segments.hpp"
-#include "broker/push/freed_ids.hpp"
 
 #include <optional>
 

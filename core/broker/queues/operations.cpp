@@ -57,8 +57,8 @@ Task<Result<void>> set_queue_paused(Engine& engine, std::string_view tenant, std
     co_return Result<void>();
 }
 
-Task<Result<Purged>> purge_queue(Engine& engine, std::string_view tenant,
-                                       std::string_view queue, std::optional<std::string> key) {
+Task<Result<Purged>> purge_queue(Engine& engine, std::string_view tenant, std::string_view queue,
+                                 std::optional<std::string> key) {
     Purged purged;
     PurgePosition position;
     do {

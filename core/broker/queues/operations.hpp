@@ -24,7 +24,7 @@ struct Purged {
 /// needs, so an error may leave some messages.
 /// @param key the only partition to purge; the children of its workflows are cancelled
 /// @errors not_found
-Task<Result<Purged>> purge_queue(Engine& engine, std::string_view tenant,
-                                       std::string_view queue, std::optional<std::string> key);
+Task<Result<Purged>> purge_queue(Engine& engine, std::string_view tenant, std::string_view queue,
+                                 std::optional<std::string> key);
 
 } // namespace queen::broker

@@ -43,7 +43,7 @@ const Query<std::int64_t(Tenant, Text queue, Text prefix)> kCount{
 /// Fails if the database does not know one of the zones.
 const Query<void(std::set<Text> zones)> kUseTimeZones{
     "timers_time_zones",
-    "select now() at time zone z from unnest($1) z",
+    "select now() at time zone coalesce(queen._known_zone(z), z) from unnest($1) z",
     {.lane = Lane::push, .repeat = Repeat::once}};
 
 Result<void> set_encryption_mode(TimerOp& op, bool encrypt, const Cipher* cipher) {

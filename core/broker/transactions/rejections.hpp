@@ -1,8 +1,8 @@
 // The errors with which log_transaction_v3 rolls a transaction back, and their texts for clients.
 #pragma once
 #include "broker/ack/failed_messages.hpp"
-#include "broker/transactions/prepared_transaction.hpp"
 #include "broker/push/freed_ids.hpp"
+#include "broker/transactions/prepared_transaction.hpp"
 
 namespace queen::broker {
 

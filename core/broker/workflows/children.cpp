@@ -8,9 +8,9 @@
 #include "broker/timers/delayed_message.hpp"
 #include "broker/timers/timer_arguments.hpp"
 #include "broker/workflows/step_argument.hpp"
+#include "model/encrypted_error.hpp"
 #include "model/segment.hpp"
 #include "store/database.hpp"
-#include "model/encrypted_error.hpp"
 
 #include <algorithm>
 #include <limits>

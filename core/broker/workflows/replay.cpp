@@ -1,8 +1,8 @@
 #include "broker/workflows/replay.hpp"
 
 #include "broker/jobs/stored_value.hpp"
-#include "store/database.hpp"
 #include "model/encrypted_error.hpp"
+#include "store/database.hpp"
 
 #include <algorithm>
 

@@ -143,7 +143,8 @@ std::string read_reason(BodyValue value) {
     std::string kept;
     for (const char c : std::string_view(text).substr(0, kMaxReasonBytes + 1)) {
         // PostgreSQL's text type cannot hold NUL, and U+0001 begins an encrypted error.
-        kept.append(c == '\0' || (c == '\1' && kept.empty()) ? "\xEF\xBF\xBD" : std::string_view(&c, 1));
+        kept.append(c == '\0' || (c == '\1' && kept.empty()) ? "\xEF\xBF\xBD"
+                                                             : std::string_view(&c, 1));
     }
     return cut_between_characters(std::move(kept), kMaxReasonBytes);
 }

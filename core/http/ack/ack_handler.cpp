@@ -1,6 +1,7 @@
 // Acks and lease extensions.
 #include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
+#include "broker/jobs/errors.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/encryption.hpp"
 #include "http/ack/ack_fields.hpp"
@@ -11,7 +12,6 @@
 #include "http/routing/error_map.hpp"
 #include "http/routing/queue_checks.hpp"
 #include "http/routing/route_policy.hpp"
-#include "broker/jobs/errors.hpp"
 
 #include <algorithm>
 
@@ -53,11 +53,14 @@ std::string render(const broker::AckRequest& request, const std::vector<AckItemR
 
 // A rejected ack, such as one for a lost lease, is a result with status 200. An ack that the
 // database failed to record gives the response an error status, so that the client repeats it.
-Reply reply_for(const std::vector<AckItemResult>& results) {
+Reply reply_for(Call& call, const std::vector<AckItemResult>& results) {
     for (const auto& result : results) {
         if (result.cause && rule_for(*result.cause).status >= 500) {
             return error_reply({*result.cause, result.error, {}});
         }
+    }
+    if (!std::ranges::all_of(results, &AckItemResult::success)) {
+        call.check().warn_of_rejection("an item has had no effect; its error has the reason");
     }
     return json_reply("");
 }
@@ -87,7 +90,7 @@ Response acknowledge_and_pop(Call& call, const broker::AckRequest& request, Body
     std::optional<Result<broker::Delivery>> delivery;
     const auto results = co_await engine.acks.ack_beside(
         request, pop_into(delivery, engine.pop, next, stop.get_token()), stop);
-    Reply reply = reply_for(results);
+    Reply reply = reply_for(call, results);
     reply.body = R"({"results":)" + render(request, results);
     if (reply.status != 200) {
         reply.body += R"(,"next":null})";
@@ -124,7 +127,7 @@ Response acknowledge(Call& call) {
         co_return json_reply("[]");
     }
     const auto results = co_await call.engine().acks.ack(request);
-    Reply reply = reply_for(results);
+    Reply reply = reply_for(call, results);
     reply.body = render(request, results);
     co_return reply;
 }
@@ -156,6 +159,9 @@ Response post_extend(Call& call) {
         QUEEN_CHECK(check_lease(call, *lease));
         QUEEN_TRY(renewal, call.engine().acks.extend(call.tenant(), *lease, seconds));
     }
+    if (renewal.renewed == 0) {
+        call.check().warn_of_rejection("the lease has ended, and was not extended");
+    }
     Reply reply;
     json::Writer out(reply.body);
     out.begin_object().key("leaseId").string(call.parameter("leaseId"));
@@ -182,7 +188,7 @@ Response post_lease_changes(Call& call) {
                                           call.request().body)));
     QUEEN_CHECK(check_acks(call, request.items));
     const auto results = co_await call.engine().acks.ack(request);
-    Reply reply = reply_for(results);
+    Reply reply = reply_for(call, results);
     reply.body.clear();
     json::Writer out(reply.body);
     out.begin_object().key("results").begin_array();

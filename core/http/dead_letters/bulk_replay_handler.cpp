@@ -59,7 +59,8 @@ Result<DeadLetterPage> read_letter_page(std::string_view body, ReplayOptions* re
     const auto read_other = [&](std::string_view name, BodyValue value) -> Result<void> {
         if (name == "dryRun") {
             if (replay == nullptr || !value.is(json::Kind::boolean)) {
-                return fail(Errc::invalid_argument, "dryRun must be a boolean, and is for a replay");
+                return fail(Errc::invalid_argument,
+                            "dryRun must be a boolean, and is for a replay");
             }
             replay->dry_run = value.bytes() == "true";
             return {};
@@ -70,11 +71,13 @@ Result<DeadLetterPage> read_letter_page(std::string_view body, ReplayOptions* re
         if (replay == nullptr || !value.given()) {
             return fail(Errc::invalid_argument, "toGroup must not be null, and is for a replay");
         }
-        return read_recipients(value).transform(
-            [&](std::optional<broker::Recipients> read) { replay->recipients = std::move(read).value(); });
+        return read_recipients(value).transform([&](std::optional<broker::Recipients> read) {
+            replay->recipients = std::move(read).value();
+        });
     };
-    auto selection = read_command(body, Selected::dead_letters,
-                                  {"queue", "ids", "toGroup", "dryRun", "limit", "after"}, read_other);
+    auto selection =
+        read_command(body, Selected::dead_letters,
+                     {"queue", "ids", "toGroup", "dryRun", "limit", "after"}, read_other);
     if (!selection) {
         return fail(selection.error());
     }
@@ -114,8 +117,8 @@ Response post_bulk_replay(Call& call) {
     if (options.dry_run) {
         co_return co_await list_replay(call, page);
     }
-    const auto result =
-        co_await broker::replay_dead_letters(call.engine(), call.tenant(), page, options.recipients);
+    const auto result = co_await broker::replay_dead_letters(call.engine(), call.tenant(), page,
+                                                             options.recipients);
     for (const std::string& group : result.unserved_groups) {
         warn_of_unserved_group(call.check(), group);
     }

@@ -101,7 +101,11 @@ Result<JobFields> JobOptionReader::fields() const {
         job.id = to_string(ids.next());
     }
     if (const auto json = (*this)["taskName"]; !json.empty()) {
-        job.task = as_label(option_text(json));
+        const std::string name = option_text(json);
+        if (name.size() > kMaxLabelBytes) {
+            return fail(Errc::invalid_argument, "taskName must have at most 255 bytes");
+        }
+        job.task = as_label(name);
     }
     return job;
 }

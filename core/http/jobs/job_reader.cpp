@@ -17,8 +17,7 @@ constexpr std::size_t kMaxCheckedQueues = 16;
 } // namespace
 
 std::string as_label(std::string_view text) {
-    constexpr std::size_t kMaxBytes = 255;
-    std::string label(text.substr(0, kMaxBytes + 1));
+    std::string label(text.substr(0, kMaxLabelBytes + 1));
     for (std::size_t i = 0; i < label.size(); ++i) {
         const auto c = static_cast<unsigned char>(label[i]);
         const bool is_c1 = c == 0xC2 && static_cast<unsigned char>(label[i + 1]) < 0xA0;
@@ -26,7 +25,7 @@ std::string as_label(std::string_view text) {
             label.replace(i, is_c1 ? 2 : 1, "\xEF\xBF\xBD");
         }
     }
-    return cut_between_characters(std::move(label), kMaxBytes);
+    return cut_between_characters(std::move(label), kMaxLabelBytes);
 }
 
 std::string cut_between_characters(std::string text, std::size_t max_bytes) {

@@ -15,6 +15,8 @@ namespace queen::http {
 
 class Call;
 
+inline constexpr std::size_t kMaxLabelBytes = 255;
+
 /// A task name or an error type as it is stored: at most 255 bytes, with U+FFFD in place of each
 /// control character.
 std::string as_label(std::string_view text);

@@ -37,6 +37,9 @@ public:
 
     /// @param text printable ASCII
     void warn(std::string text);
+    /// Warns of a rejection whose response has status 200, as Queen MQ's clients need. The
+    /// libraries read such a response, and know these warnings by their first word.
+    void warn_of_rejection(std::string_view what) { warn("rejected: " + std::string(what)); }
     /// A client's name for something, in a form that is safe in a header and in the log.
     static std::string escaped(std::string_view name);
 

@@ -191,9 +191,9 @@ Response purge_and_report(Call& call, std::optional<std::string> key) {
     json::Writer out(body);
     out.begin_object().key("queue").string(queue).key("purged").integer(purged.messages);
     if (purged.workflows > 0) {
- out.key("workflows").integer(purged.workflows);
- }
- out.end_object();
+        out.key("workflows").integer(purged.workflows);
+    }
+    out.end_object();
     co_return json_reply(std::move(body));
 }
 

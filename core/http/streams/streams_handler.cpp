@@ -1,11 +1,11 @@
 // The routes under /streams/v1.
 #include "base/text/text.hpp"
+#include "broker/jobs/errors.hpp"
 #include "broker/transactions/transaction.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
 #include "http/routing/queue_checks.hpp"
 #include "http/streams/stream_reader.hpp"
-#include "broker/jobs/errors.hpp"
 
 namespace queen::http {
 namespace {
@@ -105,6 +105,9 @@ Response post_cycle(Call& call) {
     }
     const bool committed = result.verdict == Verdict::committed;
     const bool skipped = result.verdict == Verdict::skipped;
+    if (!committed && !skipped) {
+        call.check().warn_of_rejection("the cycle was rolled back; its error has the reason");
+    }
     Reply reply;
     json::Writer out(reply.body);
     out.begin_object().key("success").boolean(committed || skipped);

@@ -1,4 +1,5 @@
 #include "base/text/text.hpp"
+#include "broker/jobs/errors.hpp"
 #include "broker/produce/delayed_push.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timers.hpp"
@@ -11,7 +12,6 @@
 #include "http/routing/queue_checks.hpp"
 #include "http/timers/timer_writer.hpp"
 #include "http/transactions/transaction_reader.hpp"
-#include "broker/jobs/errors.hpp"
 
 #include <algorithm>
 
@@ -149,7 +149,8 @@ Reply reply_for(const TransactionBody& body, const TransactionResult& result) {
         return failure(200, result.id, "duplicate", message);
     case Verdict::rejected_ack:
     case Verdict::skipped:
-        return failure(200, result.id, "rejected_ack", message);
+        return failure(200, result.id, "rejected_ack",
+                       message + "; the transaction was rolled back");
     case Verdict::kv_conflict:
         return kv_conflict(body.order.size(), result);
     case Verdict::no_key:
@@ -230,7 +231,13 @@ Response post_transaction(Call& call) {
     if (result.verdict == Verdict::timers_not_staged) {
         call.engine().timers.count_rejected(timer_refusal(result.error).why);
     }
-    co_return reply_for(*body, result);
+    Reply reply = reply_for(*body, result);
+    // A conflict of a key is an answer that its sender expects.
+    if (reply.status == 200 && result.verdict != Verdict::committed &&
+        result.verdict != Verdict::kv_conflict) {
+        call.check().warn_of_rejection("the transaction was rolled back; its error has the reason");
+    }
+    co_return reply;
 }
 
 constexpr Route kTransactionRoutes[] = {

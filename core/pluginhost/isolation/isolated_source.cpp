@@ -49,8 +49,8 @@ IsolatedSource::IsolatedSource(Instance::Parts parts, const Limits& limits)
 
 Supervisor::Setup IsolatedSource::setup(const Limits& limits) {
     std::string greeting;
-    Writer(greeting).message(Kind::create, parts_.library->path(), limits.memory_bytes, parts_.name, parts_.place,
-                             parts_.options, parts_.limits);
+    Writer(greeting).message(Kind::create, parts_.library->path(), limits.memory_bytes, parts_.name,
+                             parts_.place, parts_.options, parts_.limits);
     return {.name = parts_.name,
             .library = parts_.library->copy(),
             .greeting = std::move(greeting),

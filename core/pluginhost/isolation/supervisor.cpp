@@ -92,8 +92,8 @@ private:
             if (const auto kind = event->get<Kind>(); kind == Kind::log) {
                 const auto [level, text] = event->all<std::int32_t, std::string_view>();
                 output_.add(static_cast<queen_log_level>(
-                               std::clamp<std::int32_t>(level, QUEEN_LOG_ERROR, QUEEN_LOG_DEBUG)),
-                           text);
+                                std::clamp<std::int32_t>(level, QUEEN_LOG_ERROR, QUEEN_LOG_DEBUG)),
+                            text);
             } else {
                 setup_.on_event(kind, *event);
             }

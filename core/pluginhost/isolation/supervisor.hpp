@@ -50,7 +50,8 @@ private:
     Refusal run_child(const std::stop_token& stop);
 
     const Setup setup_;
-    const std::shared_ptr<SourceHealth> health_ = std::make_shared<SourceHealth>(setup_.limits.reply_timeout);
+    const std::shared_ptr<SourceHealth> health_ =
+        std::make_shared<SourceHealth>(setup_.limits.reply_timeout);
     Channel channel_{*health_, setup_.limits};
     std::promise<std::optional<Refusal>> first_start_;
     bool has_started_ = false;

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <limits>
 #include <mutex>
 #include <string_view>
 #include <utility>
@@ -99,6 +100,13 @@ milliseconds StatementLimits::of(StatementClass limit) const noexcept {
         return maintenance;
     }
     return normal;
+}
+
+milliseconds StatementLimits::in_server(StatementClass limit) const noexcept {
+    constexpr milliseconds kMargin{1'000}, kLongest{std::numeric_limits<std::int32_t>::max() / 2};
+    // A probe shares the usual timeout, because each change of it costs a round trip.
+    const milliseconds own = std::max(of(limit), normal);
+    return own < kLongest ? own + cancel_grace + kMargin : milliseconds{};
 }
 
 PgSession::PgSession(std::string conninfo, StatementLimits limits, const Clock& clock)
@@ -224,16 +232,19 @@ Result<void> PgSession::set_up() {
         bool in_recovery;
         int backend_pid;
         bool read_only;
+        std::string isolation;
     };
-    const auto server =
-        read_result<Server>(query("select pg_is_in_recovery(), pg_backend_pid(), "
-                                  "current_setting('transaction_read_only')::bool"));
+    const auto server = read_result<Server>(query("select pg_is_in_recovery(), pg_backend_pid(), "
+                                                  "current_setting('transaction_read_only')::bool, "
+                                                  "current_setting('transaction_isolation')"));
     if (!server) {
         return fail(server.error());
     }
     in_recovery_ = server->in_recovery;
     backend_pid_ = server->backend_pid;
     read_only_ = server->read_only;
+    read_committed_ = server->isolation == "read committed";
+    server_timeout_ = limits_.in_server(StatementClass::normal);
     pooled_ = false;
     if (is_proxied()) {
         const auto name = read_result<std::string>(query(kStartupName));
@@ -243,12 +254,35 @@ Result<void> PgSession::set_up() {
         pooled_ = name->empty() || *name != application_name_of(conninfo_);
     }
     if (!pooled_) {
-        if (const auto applied = query(session_settings()); !applied) {
+        if (const auto applied = query(session_settings(server_timeout_)); !applied) {
             return fail(applied.error());
         }
         refresh_at_ = clock_.now() + kDurabilityRefresh;
     }
     return {};
+}
+
+Result<void> PgSession::use_timeout(milliseconds timeout, SteadyTime deadline) {
+    if (pooled_ || timeout == server_timeout_) {
+        return {};
+    }
+    if (!send(connection(), session_timeout(timeout))) {
+        return fail(lost_error());
+    }
+    return collect(deadline).transform([&](const Rows&) { server_timeout_ = timeout; });
+}
+
+std::vector<std::string> PgSession::settings_for(const Statement& statement) const {
+    std::vector<std::string> settings;
+    if (pooled_) {
+        if (!read_committed_) {
+            settings.emplace_back(kSetReadCommitted);
+        }
+        settings.push_back(transaction_settings(limits_.in_server(statement.limit)));
+    } else if (clock_.now() >= refresh_at_) {
+        settings.push_back(durability_refresh());
+    }
+    return settings;
 }
 
 bool PgSession::is_proxied() const {
@@ -429,14 +463,14 @@ Result<void> PgSession::prepare(const Statement& statement, const Parameters& pa
 
 Result<Rows> PgSession::execute(const Statement& statement, const Parameters& parameters,
                                 SteadyTime deadline) {
-    if (auto ready = prepare(statement, parameters, deadline); !ready) {
+    auto ready = use_timeout(limits_.in_server(statement.limit), deadline).and_then([&] {
+        return prepare(statement, parameters, deadline);
+    });
+    if (!ready) {
         return fail(std::move(ready.error()));
     }
     // Settings travel in one pipeline with the statement: one transaction and one round trip.
-    const bool refresh = !pooled_ && clock_.now() >= refresh_at_;
-    const auto settings = pooled_   ? transaction_settings()
-                          : refresh ? durability_refresh()
-                                    : std::span<const std::string>();
+    const auto settings = settings_for(statement);
     PGconn* const link = connection();
     bool sent = settings.empty() || PQenterPipelineMode(link) == 1;
     for (const std::string& sql : settings) {
@@ -447,7 +481,7 @@ Result<Rows> PgSession::execute(const Statement& statement, const Parameters& pa
         return fail(lost_error());
     }
     auto rows = collect(deadline);
-    if (refresh && rows) { // a failed statement rolls the setting back
+    if (!settings.empty() && rows) { // a failed statement rolls the setting back
         refresh_at_ = clock_.now() + kDurabilityRefresh;
     }
     return parameters.accepts_unreplicated() ? std::move(rows)
@@ -478,7 +512,9 @@ Result<Rows> PgSession::run(const Statement& statement, const Parameters& parame
             rows = execute(statement, parameters, deadline);
         }
     }
-    if (!rows && rows.error().sqlstate == "XX000" && is_stale(rows.error())) {
+    // A new connection has no stale plans, and learns the server's new default isolation.
+    if (!rows && (rows.error().sqlstate == kWrongIsolation ||
+                  (rows.error().sqlstate == "XX000" && is_stale(rows.error())))) {
         rows.error().code = Errc::transient;
         quarantine();
     }
@@ -502,6 +538,9 @@ Result<Rows> PgSession::script(const std::string& sql, milliseconds timeout,
         return fail(Errc::transient, "the database connection is closed");
     }
     unreplicated_ = false;
+    if (auto unlimited = use_timeout({}, after(clock_.now(), limits_.normal)); !unlimited) {
+        return fail(std::move(unlimited.error()));
+    }
     if (PQsendQuery(connection(), sql.c_str()) == 0) {
         return fail(lost_error());
     }

@@ -18,6 +18,7 @@
 #include <memory>
 #include <string>
 #include <unordered_set>
+#include <vector>
 
 struct pg_conn;
 struct pg_result;
@@ -40,6 +41,8 @@ struct StatementLimits {
     /// The limits that belong to a configured time-out: the longer classes never fall below it.
     static StatementLimits around(std::chrono::milliseconds statement_timeout);
     std::chrono::milliseconds of(StatementClass limit) const noexcept;
+    /// The server's own timeout, which comes after the broker has given up; 0 for none.
+    std::chrono::milliseconds in_server(StatementClass limit) const noexcept;
 };
 
 /// @thread one at a time, but for interrupt()
@@ -89,6 +92,10 @@ private:
     pg_conn* connection() const noexcept { return connection_; }
     Result<void> connect_to(const std::string& conninfo);
     Result<void> set_up();
+    /// Changes the server's timeout for a direct connection, if it has another.
+    Result<void> use_timeout(std::chrono::milliseconds timeout, SteadyTime deadline);
+    /// The statements that go before one in its transaction.
+    std::vector<std::string> settings_for(const Statement& statement) const;
     Result<void> prepare(const Statement& statement, const Parameters& parameters,
                          SteadyTime deadline);
     Result<Rows> execute(const Statement& statement, const Parameters& parameters,
@@ -120,6 +127,8 @@ private:
     bool read_only_ = false;
     int backend_pid_ = 0;
     bool pooled_ = false;
+    bool read_committed_ = true; ///< is the server's default
+    std::chrono::milliseconds server_timeout_{};
     bool cancelled_ = false;    ///< a cancel request was sent for the current statement
     bool unreplicated_ = false; ///< the current statement committed without the standby
     SteadyTime refresh_at_{};

@@ -1,7 +1,5 @@
 #include "store/pool/server_settings.hpp"
 
-#include <array>
-
 namespace queen::store {
 namespace {
 
@@ -18,6 +16,10 @@ std::string pin_durability(Scope scope) {
     return set("synchronous_commit", "coalesce(nullif(" + configured + ", 'off'), 'on')", scope);
 }
 
+std::string limit_time(std::chrono::milliseconds timeout, Scope scope) {
+    return set("statement_timeout", "'" + std::to_string(timeout.count()) + "'", scope);
+}
+
 std::string overrides(Scope scope) {
     // A parameter that this server version does not have is skipped.
     const auto disable_if_known = [scope](const std::string& name) {
@@ -25,7 +27,6 @@ std::string overrides(Scope scope) {
                set(name, "'0'", scope) + " end";
     };
     std::string sql = "select " + pin_durability(scope);
-    sql += ", " + set("statement_timeout", "'0'", scope);
     sql += ", " + set("lock_timeout", "'0'", scope);
     sql += ", " + disable_if_known("transaction_timeout");
     sql += ", " + set("client_min_messages", "'warning'", scope);
@@ -33,27 +34,29 @@ std::string overrides(Scope scope) {
     if (scope == Scope::session) {
         sql += ", " + disable_if_known("idle_session_timeout");
         sql += ", " + set("default_transaction_isolation", "'read committed'", scope);
+    } else {
+        sql += ", " + set("transaction_isolation", "'read committed'", scope);
     }
     return sql;
 }
 
 } // namespace
 
-const std::string& session_settings() {
-    static const std::string sql = overrides(Scope::session);
-    return sql;
+std::string session_settings(std::chrono::milliseconds timeout) {
+    return overrides(Scope::session) + ", " + limit_time(timeout, Scope::session);
 }
 
-std::span<const std::string> durability_refresh() {
-    static const std::array sql{"select " + pin_durability(Scope::session)};
-    return sql;
+std::string session_timeout(std::chrono::milliseconds timeout) {
+    return "select " + limit_time(timeout, Scope::session);
 }
 
-std::span<const std::string> transaction_settings() {
-    // Unlike SET TRANSACTION, this form raises no warning in an implicit transaction.
-    static const std::array sql{std::string("set transaction_isolation = 'read committed'"),
-                                overrides(Scope::transaction)};
-    return sql;
+std::string durability_refresh() {
+    return "select " + pin_durability(Scope::session);
+}
+
+std::string transaction_settings(std::chrono::milliseconds timeout) {
+    static const std::string fixed = overrides(Scope::transaction) + ", ";
+    return fixed + limit_time(timeout, Scope::transaction);
 }
 
 } // namespace queen::store

@@ -42,11 +42,7 @@ select string_agg(c.relname, ', ') from pg_index i join pg_class c on c.oid = i.
 where c.relnamespace = 'queen'::regnamespace and not i.indisvalid)sql"};
 
 std::string transaction_preamble() {
-    std::string sql;
-    for (const std::string& statement : transaction_settings()) {
-        sql += statement + ";\n";
-    }
-    return sql;
+    return "set transaction isolation level read committed;\n" + transaction_settings({}) + ";\n";
 }
 
 std::optional<std::int64_t> version_of(std::string_view comment) {

@@ -33,8 +33,8 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT 'delay:' || md5(p_seed || p_n::text) $$;
 --   replaced     a new job takes the id of a finished one, whose row is deleted
 --
 -- A frame whose transaction id starts with `$once:` does not take the id of a finished job, unless that was removed
--- before it started. The mark is part of that id, because only the id
--- reaches this function through every timer and spool.
+-- before it started. The mark is part of that id, because only the id reaches this function through every timer and
+-- spool.
 CREATE OR REPLACE FUNCTION queen._frame_meaning(
     j queen.jobs, q queen.queues, p_transaction_id text, p_timer text, p_replayed text, p_now timestamptz)
 RETURNS text

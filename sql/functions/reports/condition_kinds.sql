@@ -26,6 +26,8 @@ LANGUAGE sql IMMUTABLE AS $$
     ('hook_dead', true, NULL, 'A failure hook has used up its retries, so its work was not done.', NULL),
     ('timers_overdue', true, NULL, 'Timers or delayed jobs are over five minutes late.',
      'Check that a broker loads timers.so, then queenctl timers switch and the log.'),
+    ('zone_missing', true, NULL, 'A schedule does not fire, because PostgreSQL no longer knows its time zone.',
+     'Install the zone data on the database server, or give the schedule another zone.'),
     ('failing', true, NULL, 'Jobs keep failing.', 'Read their errors, fix the cause, and retry them.'),
     ('falling_behind', true, NULL, 'The queue is falling behind.', NULL),
     ('locked', true, NULL, 'A database transaction keeps a partition locked.', 'End that transaction.'),
@@ -73,6 +75,8 @@ LANGUAGE sql IMMUTABLE AS $$
      NULL),
     ('declaration_differs', false, NULL, 'The queue has other values than a worker''s code.', NULL),
     ('tolerated', false, NULL, 'No consumer is running, and the wait is still within toleratedWaitSeconds.', NULL),
+    ('endpoint_down', false, NULL, 'Workers take no jobs, because they cannot reach their HTTP endpoint.',
+     'Start the application.'),
     ('leased', false, NULL, 'Consumers are working on messages. With ordering, the rest of their partitions '
                             'waits for them.', NULL),
     ('backing_off', false, NULL, 'Messages were postponed, or are waiting for a retry.', NULL),

@@ -273,6 +273,13 @@ LANGUAGE sql STABLE AS $$
     FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
     WHERE e.queue_id = ANY (p_qids) AND e.at > p_now - k.lasts AND queen._concerns_source(e.kind)
     UNION ALL
+    SELECT z.queue_id, 'zone_missing', NULL, NULL, NULL, NULL, NULL, ' The zone is ' || z.zone || '.', NULL, NULL
+    FROM queen._missing_zones(p_qids) z
+    UNION ALL
+    SELECT e.queue_id, 'endpoint_down', NULL, nullif(e.consumer_group, queen._queue_mode()), NULL, NULL, NULL, NULL,
+           NULL, NULL
+    FROM queen._groups_without_endpoint(p_qids, p_now) e
+    UNION ALL
     SELECT s.queue_id, 'experiment_stopped', NULL, NULL, NULL, NULL, s.since, s.detail, NULL, NULL
     FROM queen._stopped_queues(p_qids, p_now) s
     UNION ALL

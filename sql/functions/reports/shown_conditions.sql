@@ -114,8 +114,8 @@ BEGIN
     RETURN v_report;
 END $$;
 
--- {queue, pending, conditions, suspended, backlogs}, after a refresh of the queue's statistics. A large queue has those
--- of the last scheduled refresh, so that the cost is bounded. Null for an unknown queue.
+-- {queue, pending, conditions, suspended, backlogs, routesDiffer}, after a refresh of the queue's statistics. A large
+-- queue has those of the last scheduled refresh, so that the cost is bounded. Null for an unknown queue.
 CREATE OR REPLACE FUNCTION queen.queue_conditions_v1(p_tenant uuid, p_queue text) RETURNS jsonb
 LANGUAGE plpgsql SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -134,6 +134,7 @@ BEGIN
         'backlogs', queen._backlog_forecasts(v_qids[1], v_now),
         'pending', coalesce((SELECT s.backlog - s.processing FROM queen.queue_stats s WHERE s.queue_id = v_qids[1]), 0),
         'conditions', coalesce(jsonb_agg(c.shown ORDER BY c.level, c.ord, c.shown ->> 'group', c.task), '[]'))
+        || jsonb_strip_nulls(jsonb_build_object('routesDiffer', nullif(queen._routes_differ(v_now), false)))
         FROM queen._all_conditions(p_tenant, v_qids, v_now) c WHERE c.queue = p_queue);
 END $$;
 

@@ -74,7 +74,7 @@ BEGIN
                       LIMIT p_limit FOR UPDATE SKIP LOCKED) l
         WHERE q.dead_letter_retention_seconds > 0 LIMIT p_limit));
     GET DIAGNOSTICS v_letters = ROW_COUNT;
-    RETURN greatest(v_jobs, v_keys, v_implied, v_letters) >= p_limit;
+    RETURN greatest(v_jobs, v_keys, v_implied, v_removed, v_letters) >= p_limit;
 END $$;
 
 -- Whether a job's row is needed: its message or timer may still be delivered, or it has to stop its message, or to

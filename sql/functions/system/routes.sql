@@ -5,6 +5,12 @@ LANGUAGE sql STABLE AS $$
     SELECT * FROM queen.broker_routes b WHERE b.routes IS NOT NULL AND b.seen_at > p_now - interval '30 s'
 $$;
 
+CREATE OR REPLACE FUNCTION queen._routes_differ(p_now timestamptz) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT count(DISTINCT jsonb_path_query_array(b.routes, '$[*].digest')) > 1 FROM queen._live_routes(p_now) b);
+END $$;
+
 -- Stores a broker's routes, which it does every 10 s. Returns those of all live brokers, its own first.
 CREATE OR REPLACE FUNCTION queen.report_routes_v1(
     p_process uuid, p_server_id text, p_address text, p_routes queen.broker_route[])

@@ -103,8 +103,8 @@ BEGIN
     INTO v_calls, v_skipped, v_free
     FROM (SELECT l.ctid AS tid, l.deliver_at, l.latest_at IS NOT NULL AS debounced,
                  l.latest_at IS NULL
-                     AND (l.paused OR queen._repeats_job(l.tenant_id, l.queue, l.timer_key,
-                                                         l.job_id)) IS TRUE AS repeats
+                     AND (queen._rests(l) OR queen._repeats_job(l.tenant_id, l.queue, l.timer_key,
+                                                                l.job_id)) IS TRUE AS repeats
           FROM queen.log_timers l
           -- IS TRUE keeps the planner from answering this from the index on visible_at.
           WHERE l.ctid = ANY (p_rows) AND (l.visible_at <= p_now) IS TRUE FOR UPDATE SKIP LOCKED) l;

@@ -65,7 +65,7 @@ $$;
 -- local times and instants are in different orders, so the search covers its length on both sides.
 CREATE OR REPLACE FUNCTION queen._cron_after(p_cron jsonb, p_zone text, p_after timestamptz)
 RETURNS timestamptz
-LANGUAGE plpgsql STABLE AS $$
+LANGUAGE plpgsql STABLE STRICT AS $$
 DECLARE
     v_hourly boolean := (p_cron -> 'hours')::bigint = (1 << 24) - 1;
     v_local  timestamp := (p_after AT TIME ZONE p_zone) - queen._clock_change(p_after, p_zone);
@@ -90,7 +90,7 @@ BEGIN
     RETURN v_best;
 END $$;
 
--- The first occurrence after p_after. Those of everyMs are whole periods after p_origin.
+-- The first occurrence after p_after. Those of everyMs are whole periods after p_origin. Null for an unknown zone.
 CREATE OR REPLACE FUNCTION queen._occurrence_after(
     p_recurrence jsonb, p_origin timestamptz, p_after timestamptz)
 RETURNS timestamptz
@@ -102,13 +102,7 @@ BEGIN
         RETURN p_origin + (floor(extract(epoch FROM p_after - p_origin) * 1000 / v_period) + 1)
                           * v_period * interval '1 millisecond';
     END IF;
-    BEGIN
-        RETURN queen._cron_after(p_recurrence, p_recurrence ->> 'timezone', p_after);
-    EXCEPTION WHEN invalid_parameter_value THEN
-        -- The zone was known when the timer was set. An error would stop the timers fired with it.
-        RAISE WARNING 'QTIMER: %; a recurring timer uses UTC instead', SQLERRM;
-        RETURN queen._cron_after(p_recurrence, 'UTC', p_after);
-    END;
+    RETURN queen._cron_after(p_recurrence, queen._known_zone(p_recurrence ->> 'timezone'), p_after);
 END $$;
 
 -- When a recurring timer that is being set is due. p_start is the requested start, if any, and
@@ -137,6 +131,10 @@ LANGUAGE sql VOLATILE AS $$
             || substr(gen_random_uuid()::text, 16))::uuid
 $$;
 
+-- Whether a recurring timer lets its times pass without a message.
+CREATE OR REPLACE FUNCTION queen._rests(t queen.log_timers) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT t.paused OR t.last_error = queen._unknown_zone() $$;
+
 -- Deletes locked timers that have been fired or dead-lettered, and moves recurring ones to their
 -- next occurrence. Without p_fired, they have been left out.
 --
@@ -155,15 +153,17 @@ BEGIN
     END IF;
     v_now := queen._clock();
     UPDATE queen.log_timers t SET
-        (deliver_at, txn) = (
-            SELECT n.at, coalesce(t.next_txn, queen._occurrence_txn(t.series_txn, n.at))
+        (deliver_at, txn, last_error) = (
+            SELECT coalesce(n.at, v_now + interval '1 minute'),
+                   coalesce(t.next_txn, queen._occurrence_txn(t.series_txn, n.at), t.txn),
+                   CASE WHEN n.at IS NULL THEN queen._unknown_zone() END
             FROM (SELECT coalesce(t.next_at, queen._occurrence_after(
                       t.recurrence, t.deliver_at, greatest(t.deliver_at, v_now - interval '1 minute'))) AS at
                   OFFSET 0) n),
         next_at = NULL, next_txn = NULL, last_at = CASE WHEN p_fired THEN v_now ELSE t.last_at END,
-        skipped = CASE WHEN p_fired OR t.paused THEN t.skipped ELSE coalesce(t.skipped, 0) + 1 END,
-        skipped_at = CASE WHEN p_fired OR t.paused THEN t.skipped_at ELSE v_now END,
+        skipped = CASE WHEN p_fired OR queen._rests(t) THEN t.skipped ELSE coalesce(t.skipped, 0) + 1 END,
+        skipped_at = CASE WHEN p_fired OR queen._rests(t) THEN t.skipped_at ELSE v_now END,
         message_id = queen._message_id(v_now),
-        attempts = 0, last_error = NULL, claim_token = NULL, claimed_until = NULL
+        attempts = 0, claim_token = NULL, claimed_until = NULL
     WHERE t.ctid = ANY (p_rows);
 END $$;

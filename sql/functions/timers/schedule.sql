@@ -81,7 +81,7 @@ DECLARE
     v_series text := CASE WHEN p_op.recurrence IS NOT NULL THEN p_op.transaction_id END;
 BEGIN
     SELECT t.txn, t.claim_token, t.claimed_until, t.deliver_at, t.recurrence, t.job_id, t.latest_at, t.next_at, t.task,
-           t.ctid AS tid
+           t.last_error, t.ctid AS tid
     INTO v_old
     FROM queen.log_timers t
     WHERE t.tenant_id = p_tenant AND t.queue = p_op.queue AND t.timer_key = p_op.key
@@ -112,8 +112,9 @@ BEGIN
         v_at := least(v_at, v_latest);
     END IF;
     IF p_op.recurrence IS NOT NULL THEN
-        v_at := queen._first_occurrence(p_op.recurrence, v_at,
-                                        CASE WHEN v_old.recurrence = p_op.recurrence THEN v_old.deliver_at END, v_now);
+        v_at := queen._first_occurrence(p_op.recurrence, v_at, CASE
+            WHEN v_old.recurrence = p_op.recurrence AND v_old.last_error IS DISTINCT FROM queen._unknown_zone()
+            THEN v_old.deliver_at END, v_now);
         v_txn := queen._occurrence_txn(v_txn, v_at);
     ELSIF (CASE WHEN p_op.deduplicate OR p_op.job_id IS NOT NULL OR v_latest IS NOT NULL
                 THEN NOT queen._admit_timer(p_tenant, p_op, v_at, v_firing)

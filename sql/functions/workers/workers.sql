@@ -28,6 +28,20 @@ LANGUAGE sql STABLE AS $$
       AND r.queue = q.name AND r.consumer_group = p_group
 $$;
 
+-- The groups of some queues that have a live worker which cannot reach its HTTP endpoint.
+CREATE OR REPLACE FUNCTION queen._groups_without_endpoint(p_qids uuid[], p_now timestamptz)
+RETURNS TABLE (queue_id uuid, consumer_group text)
+LANGUAGE plpgsql STABLE ROWS 1 AS $$
+BEGIN
+    RETURN QUERY
+    SELECT q.id, e.consumer_group
+    FROM (SELECT DISTINCT w.tenant_id, r.queue, r.consumer_group FROM queen.workers w, queen._reported_waits(w.report) r
+          WHERE w.tenant_id IN (SELECT k.tenant_id FROM queen.queues k WHERE k.id = ANY (p_qids))
+            AND queen._worker_state(w, p_now) = 'live' AND r.waits_for = 'endpoint') e,
+         queen._queue(e.tenant_id, e.queue) q
+    WHERE q.id = ANY (p_qids);
+END $$;
+
 -- Stores reports, in the order of their keys. A tenant keeps at most p_most workers, and a new one displaces those that
 -- have been silent longest. A worker that says why it does not pop counts as a consumer of its group.
 CREATE OR REPLACE FUNCTION queen.store_worker_reports_v1(p_reports queen.worker_report[], p_most integer)

@@ -1,6 +1,5 @@
-#include "broker/candidates/source_threads.hpp"
-
 #include "base/await.hpp"
+#include "broker/candidates/source_threads.hpp"
 
 #include <gtest/gtest.h>
 

@@ -245,11 +245,26 @@ TEST_F(PgSessionTest, TheBrokersRulesReplaceThoseOfTheDatabase) {
                      "current_setting('application_name')"},
         {});
     ASSERT_TRUE(rows);
-    EXPECT_EQ(rows->value(0, 0), "0");
+    EXPECT_EQ(rows->value(0, 0), "33s");
     EXPECT_EQ(rows->value(0, 1), "on");
     EXPECT_EQ(rows->value(0, 2), "read committed");
     EXPECT_EQ(rows->value(0, 3), "off");
     EXPECT_EQ(rows->value(0, 4), "queend");
+}
+
+TEST_F(PgSessionTest, TheServerEndsAStatementSoonAfterTheBrokerWould) {
+    constexpr const char* kTimeout = "select current_setting('statement_timeout')";
+    PgSession session(*complete_conninfo(TestPostgres::shared().conninfo("postgres")),
+                      StatementLimits{});
+    ASSERT_TRUE(session.connect());
+    const auto timeout_of = [&](StatementClass limit) {
+        return std::string(
+            session.run({.name = "timeout", .sql = kTimeout, .limit = limit}, {})->value(0, 0));
+    };
+    EXPECT_EQ(timeout_of(StatementClass::maintenance), "603s");
+    EXPECT_EQ(timeout_of(StatementClass::probe), "33s");
+    EXPECT_EQ(session.script(kTimeout, std::chrono::minutes(1))->value(0, 0), "0");
+    EXPECT_EQ(timeout_of(StatementClass::normal), "33s");
 }
 
 TEST_F(PgSessionTest, AReloadCanStrengthenSynchronousCommitButNotTurnItOff) {

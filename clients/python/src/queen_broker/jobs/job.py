@@ -479,7 +479,8 @@ class Job:
         if self._is_in_batch or self.batch:
             raise StepError("a batch handler cannot have steps or report progress")
         if self._attempt is None:
-            raise StepError("only a tracked job can have steps; declare its task with app.workflow")
+            raise StepError("only a tracked job can have steps, and this one has no jobId; declare "
+                            "its task with app.workflow, and give an HTTP push a jobId")
         if steps := self._steps:
             return steps
         # If two threads get here at once, `setdefault` gives both the same object.

@@ -117,7 +117,7 @@ class Transport:
             timeout = wait + _timeout_until(deadline)
             permit: Any = nullcontext() if wait else permits
             async with permit:
-                earlier, first_sent = first_sent, first_sent or time.monotonic()
+                earlier, first_sent = first_sent, first_sent or monotonic()
                 return await self._with_token(partial(
                     self._send, address, method, path, body, expect, timeout, on_headers,
                     read or parse, first_sent=earlier))
@@ -220,7 +220,7 @@ class Transport:
         data = None if body is None else body.encode()
         headers = address.credentials(token)
         if first_sent is not None:  # a resend must not bring back a job that has been purged since
-            age = round((time.monotonic() - first_sent) * 1000)
+            age = round((monotonic() - first_sent) * 1000)
             headers = {**headers, "x-queen-resent-after": str(age)}
         # A download may take any time while it makes progress. aiohttp does not report the
         # progress of an upload, so that gets time for its size.
@@ -241,7 +241,8 @@ class Transport:
             raise _to_error(response.status, value, text, response.headers.get("Retry-After", ""))
         # For example, the queue's mode does not allow a priority or a job id.
         for warning in response.headers.getall("x-queen-warning", ()):
-            self._warn_once(warning)
+            if not warning.startswith("rejected:"):  # the caller reads that in the response
+                self._warn_once(warning)
         return value
 
     def _warn_once(self, warning: str) -> None:

@@ -253,7 +253,11 @@ export class Lifecycle {
   }
 
   checkTracked(): void {
-    if (this.#job.jobId === undefined) throw new StepError('steps need a tracked job');
+    if (this.#job.jobId !== undefined) return;
+    throw new StepError(
+      'steps need a tracked job, and this one has no jobId; ' +
+        'declare its task with app.workflow, and give an HTTP push a jobId',
+    );
   }
 
   /**

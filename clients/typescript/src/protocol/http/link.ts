@@ -15,6 +15,11 @@ const IDLE_TIMEOUT_MS = 4000;
 
 export const NO_PROGRESS = 'the connection made no progress in time';
 
+/** Whether a raw header is a warning. That of a rejection only repeats what the caller reads in the response. */
+function isNewWarning(value: string, at: number, headers: string[]): boolean {
+  return headers[at - 1]?.toLowerCase() === 'x-queen-warning' && !value.startsWith('rejected:');
+}
+
 export interface Request {
   readonly method: string;
   readonly path: string;
@@ -111,7 +116,7 @@ export class Link {
         incoming.on('data', (chunk: Buffer) => chunks.push(chunk)).on('error', reject);
         incoming.on('end', () => {
           const text = (chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)).toString();
-          const warnings = incoming.rawHeaders.filter((_, at, raw) => raw[at - 1]?.toLowerCase() === 'x-queen-warning');
+          const warnings = incoming.rawHeaders.filter(isNewWarning);
           resolve({ status: incoming.statusCode!, headers: incoming.headers, warnings, text });
         });
       });
