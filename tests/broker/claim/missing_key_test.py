@@ -63,6 +63,26 @@ class MissingKey(Case):
         push(queue, "last")
         self.assertEqual(column(pop(queue, "batch=1&wait=true&timeout=60000", None)[1], "data"), ["last"])
 
+    def test_single_pops_pass_thousands_with_few_statements(self):
+        queue = Queue(broker, encryptionEnabled=True)
+        broker.post("/push", items=[queue.item(None)] * 5000)
+        push(queue, "last")
+        before = other.statements()
+        self.assertEqual(column(pop(queue, "batch=1&wait=true&timeout=60000", None)[1], "data"), ["last"])
+        self.assertLess(sum(n for name, n in (other.statements() - before).items() if name.startswith("pop")), 100)
+
+    def test_a_broker_that_starts_with_the_key_brings_them_back(self):
+        queue = Queue(broker, encryptionEnabled=True, maxDeliveries=1)
+        broker.post("/push", items=[queue.item(None)] * 5000)
+        push(queue, "last")
+        pop(queue, "batch=1&wait=true&timeout=60000", None)
+        eventually(lambda: "undecryptable" in queue.reasons())
+        broker.stop()
+        broker.start()
+        attempts = []
+        eventually(lambda: attempts.extend(column(queue.pop(batch=1000), "deliveryAttempt")) or len(attempts) == 5000)
+        self.assertEqual(set(attempts), {1})
+
     def test_a_waiting_pop_fails_at_its_timeout(self):
         queue = Queue(broker, encryptionEnabled=True)
         push(queue, "secret")

@@ -32,6 +32,11 @@ def enqueue(*items, then=""):
 
 
 class Pushes(Case):
+    def test_a_task_name_is_not_cut(self):
+        queue = Queue(broker)
+        self.assertEqual([broker.status("POST", "/push", items=[item(queue, "x" * size)]) for size in (255, 256)],
+                         [201, 400])
+
     def test_a_duplicate_names_the_first_task(self):
         for ids, time, encrypted in product(IDS, TIMES, (False, True)):
             with self.subTest(ids=ids, time=time, encrypted=encrypted):

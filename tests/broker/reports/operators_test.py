@@ -221,3 +221,12 @@ class Commands(Case):
         self.assertIn("before their time", broker.ctl("jobs", "list", queue.name, "--retry").stderr)
         self.assertIn("will run again", broker.ctl("groups", "delete", "__QUEUE_MODE__", queue.name).stderr)
         self.assertIn("--waits-for", broker.ctl("--url", broker.url, "help", "jobs", "list").stdout)
+
+
+class Endpoints(Case):
+    def test_a_worker_that_cannot_reach_its_endpoint_shows_at_once(self):
+        queue = Queue(broker)
+        queue.push()
+        for groups in ([{"waitsFor": "endpoint"}], []):
+            broker.post("/workers", id=queue.name, queues=[{"name": queue.name, "groups": groups}])
+            eventually(lambda: ("endpoint_down" in queue.reasons()) == bool(groups))

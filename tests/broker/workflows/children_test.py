@@ -30,6 +30,20 @@ def listed(queue, job="j", **query):
     return broker.get(queue.job_path(job) + "/children", **{"name": "rows", **query})
 
 
+class Purges(Case):
+    def test_that_of_a_key_cancels_the_children_of_its_workflows(self):
+        parent, children = family("a", "b")
+        self.assert_has(broker.post(parent.path + "/purge-key", key="Default"), purged=1, workflows=1)
+        for job in "ab":
+            children.await_state("cancelled", job)
+
+    def test_that_of_a_queue_counts_the_workflows_that_have_begun(self):
+        parent, _ = family("a")
+        broker.save(parent.start("running"), "first")
+        parent.push("new")
+        self.assert_has(parent.purge(), purged=3, workflows=2)
+
+
 class NewQueues(Case):
     def created_by(self, parent: Queue) -> dict[str, object]:
         """Returns the options that apply to a queue which a child of `parent` has created."""
