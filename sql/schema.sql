@@ -1437,6 +1437,7 @@ CREATE INDEX log_dlq_message ON queen.log_dlq USING btree (hashtextextended(tran
 CREATE INDEX log_dlq_of_queue ON queen.log_dlq USING btree (queue_id, failed_at DESC, id DESC) WHERE (queue_id IS NOT NULL);
 CREATE INDEX log_dlq_partition ON queen.log_dlq USING btree (partition_id, failed_at DESC);
 CREATE INDEX log_dlq_position ON queen.log_dlq USING btree (partition_id, "offset");
+CREATE INDEX log_dlq_stored ON queen.log_dlq USING btree (queue_id, COALESCE(created_at, failed_at), "offset", id) WHERE ("offset" IS NOT NULL);
 
 CREATE TABLE log_dropped (
     queue_id uuid NOT NULL,
@@ -1662,6 +1663,7 @@ CREATE INDEX log_timers_readable ON queen.log_timers USING btree (tenant_id, que
 CREATE INDEX log_timers_recurring ON queen.log_timers USING btree (tenant_id) WHERE (recurrence IS NOT NULL);
 CREATE INDEX log_timers_resumes ON queen.log_timers USING btree (tenant_id) WHERE resumes;
 CREATE INDEX log_timers_skipping ON queen.log_timers USING btree (queue) WHERE (skipped_at IS NOT NULL);
+CREATE INDEX log_timers_unknown_zone ON queen.log_timers USING btree (tenant_id) WHERE (last_error = 'unknown time zone'::text);
 
 CREATE TABLE log_txns (
     partition_id uuid NOT NULL,
@@ -1678,6 +1680,16 @@ CREATE TABLE log_txns (
         toast.autovacuum_vacuum_scale_factor=0.1,
         toast.vacuum_truncate=false,
         vacuum_truncate=false);
+
+CREATE TABLE log_unreceived (
+    partition_id uuid NOT NULL,
+    removed_at timestamp with time zone NOT NULL,
+    expires_at timestamp with time zone NOT NULL,  -- the end of their dedup window
+    offsets int8multirange NOT NULL,
+    FOREIGN KEY (partition_id) REFERENCES log_partition_keys(id) ON DELETE CASCADE,
+    PRIMARY KEY (partition_id, removed_at)
+);
+CREATE INDEX log_unreceived_expiry ON queen.log_unreceived USING btree (expires_at);
 
 CREATE TABLE log_withdrawn (
     partition_id uuid NOT NULL,

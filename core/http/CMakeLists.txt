@@ -84,7 +84,7 @@ queen_library(http
     workflows/steps_handler.cpp
     workflows/steps_reader.cpp
     workflows/steps_writer.cpp
-  DEPENDS queen::auth queen::broker queen::model queen::base
+  DEPENDS queen::auth queen::broker queen::http_front queen::model queen::base
   PRIVATE_DEPENDS Poco::Foundation ZLIB::ZLIB)
 
 add_subdirectory(server)

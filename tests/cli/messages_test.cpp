@@ -28,7 +28,7 @@ TEST(Messages, JsonLinesAreKeptByteForByteAndRawOnesBecomeStrings) {
     EXPECT_EQ(message({}, " 12345678901234567890 ").payload, " 12345678901234567890 ");
     EXPECT_EQ(message({}, "null").payload, "null");
     EXPECT_THAT(fault({}, "{\"a\":1"), HasSubstr("); use --raw"));
-    EXPECT_THAT(fault({}, R"({"a":1,})"), testing::ContainsRegex("is not JSON .* 7"));
+    EXPECT_THAT(fault({}, R"({"a":1,})"), ::testing::ContainsRegex("is not JSON .* 7"));
     EXPECT_EQ(message({.raw = true}, "GET /a \"b\"\t\xc3\xa9").payload,
               "\"GET /a \\\"b\\\"\\t\xc3\xa9\"");
     EXPECT_EQ(message({.raw = true}, "a\r").payload, "\"a\"");

@@ -71,7 +71,8 @@ class Parents(Case):
         broker.post("/steps/children", **fence(message), name="rows", first=0, items=[children.item()])
         broker.ack(children.take(), "dlq")
         broker.join(message, "rows")
-        broker.ack(message, "dlq", error="a child has died", failedStep="rows")
+        broker.step(message, "fail", name="rows")
+        broker.ack(message, "dlq")
         [skipped] = parent.replay()["skipped"]
         self.assertIn("died of a child", skipped["reason"])
         children.replay()

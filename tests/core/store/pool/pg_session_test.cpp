@@ -259,7 +259,7 @@ TEST_F(PgSessionTest, TheServerEndsAStatementSoonAfterTheBrokerWould) {
     ASSERT_TRUE(session.connect());
     const auto timeout_of = [&](StatementClass limit) {
         return std::string(
-            session.run({.name = "timeout", .sql = kTimeout, .limit = limit}, {})->value(0, 0));
+            *session.run({.name = "timeout", .sql = kTimeout, .limit = limit}, {})->value(0, 0));
     };
     EXPECT_EQ(timeout_of(StatementClass::maintenance), "603s");
     EXPECT_EQ(timeout_of(StatementClass::probe), "33s");
