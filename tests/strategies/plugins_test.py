@@ -49,8 +49,9 @@ class Plugins(Scenario):
     def route(self, path, config="", isolate=True, keyed=True, **options):
         """Makes a vendor's source the default, and leaves the shipped ones loaded."""
         plugins = [{"name": "vendor", "path": str(path), "isolate": isolate, "options": options}]
+        plugins += [{"name": name, "path": f"{name}.so"} for name in ("hotlist", "sqlscan")]
         self.broker = self.second_broker(
-            f"extra_plugins: {json.dumps(plugins)}\ncandidates: {{default: vendor}}\n{config}")
+            f"plugins: {json.dumps(plugins)}\ncandidates: {{default: vendor}}\n{config}")
         self.create_queue(keyed=keyed)
 
     def messages_by(self, name):

@@ -273,7 +273,7 @@ LANGUAGE sql STABLE AS $$
     FROM queen.queue_events e JOIN queen._condition_kinds() k ON k.reason = e.kind
     WHERE e.queue_id = ANY (p_qids) AND e.at > p_now - k.lasts AND queen._concerns_source(e.kind)
     UNION ALL
-    SELECT z.queue_id, 'zone_missing', NULL, NULL, NULL, NULL, NULL, ' The zone is ' || z.zone || '.', NULL, NULL
+    SELECT z.queue_id, 'zone_missing', NULL, NULL, NULL, NULL, z.since, ' The zone is ' || z.zone || '.', NULL, NULL
     FROM queen._missing_zones(p_qids) z
     UNION ALL
     SELECT e.queue_id, 'endpoint_down', NULL, nullif(e.consumer_group, queen._queue_mode()), NULL, NULL, NULL, NULL,

@@ -77,12 +77,15 @@ CREATE OR REPLACE FUNCTION queen._unknown_zone() RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT 'unknown time zone' $$;
 
 -- The queues among p_qids that have such timers, with one of their zones.
-CREATE OR REPLACE FUNCTION queen._missing_zones(p_qids uuid[]) RETURNS TABLE (queue_id uuid, zone text)
+CREATE OR REPLACE FUNCTION queen._missing_zones(p_qids uuid[])
+RETURNS TABLE (queue_id uuid, zone text, since timestamptz)
 LANGUAGE plpgsql STABLE ROWS 1 AS $$
 BEGIN
     RETURN QUERY
-    SELECT q.id, t.zone
-    FROM (SELECT t.tenant_id, t.queue, min(t.recurrence ->> 'timezone') AS zone FROM queen.log_timers t
+    SELECT q.id, t.zone, t.since
+    FROM (SELECT t.tenant_id, t.queue, min(t.recurrence ->> 'timezone') AS zone,
+                 min(coalesce(t.last_at, t.updated_at)) AS since
+          FROM queen.log_timers t
           WHERE t.last_error = queen._unknown_zone() AND t.paused IS NOT TRUE GROUP BY 1, 2) t,
          queen._queue(t.tenant_id, t.queue COLLATE "default") q
     WHERE q.id = ANY (p_qids);

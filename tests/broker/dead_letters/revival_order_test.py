@@ -1,7 +1,7 @@
 """Whatever revives several messages appends those of a partition in their first order."""
 import random
 
-from harness import Case, Queue, column, fence, shared_broker
+from harness import Case, Queue, column, shared_broker
 from support.seeds import SEED
 
 
@@ -62,18 +62,3 @@ class RevivalOrder(Case):
         queue = all_dead(5)
         self.assertEqual(column(queue.replay(dryRun=True)["deadLetters"], "offset"), list(range(5)))
         self.assertEqual(len(queue.dead_letters()), 5)
-
-
-class Parents(Case):
-    def test_a_bulk_replay_skips_one_that_would_die_of_its_child_again(self):
-        parent, children = Queue(broker), Queue(broker)
-        message = parent.start()
-        broker.post("/steps/children", **fence(message), name="rows", first=0, items=[children.item()])
-        broker.ack(children.take(), "dlq")
-        broker.join(message, "rows")
-        broker.step(message, "fail", name="rows")
-        broker.ack(message, "dlq")
-        [skipped] = parent.replay()["skipped"]
-        self.assertIn("died of a child", skipped["reason"])
-        children.replay()
-        self.assertEqual(parent.replay()["replayed"], 1)

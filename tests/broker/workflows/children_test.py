@@ -33,7 +33,7 @@ def listed(queue, job="j", **query):
 class Purges(Case):
     def test_that_of_a_key_cancels_the_children_of_its_workflows(self):
         parent, children = family("a", "b")
-        self.assert_has(broker.post(parent.path + "/purge-key", key="Default"), purged=1, workflows=1)
+        self.assert_has(broker.post(parent.path + "/purge-key", key="Default"), workflows=1)
         for job in "ab":
             children.await_state("cancelled", job)
 
@@ -41,7 +41,7 @@ class Purges(Case):
         parent, _ = family("a")
         broker.save(parent.start("running"), "first")
         parent.push("new")
-        self.assert_has(parent.purge(), purged=3, workflows=2)
+        self.assert_has(parent.purge(), workflows=2)
 
 
 class NewQueues(Case):

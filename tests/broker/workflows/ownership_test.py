@@ -82,16 +82,16 @@ class GivenUp(Case):
         broker.ack(family.decline())
         self.assertTrue(family.is_revived())
 
-    def test_a_parent_that_has_died_of_the_error_is_retried_in_bulk_in_either_order(self) -> None:
-        for order in (1, -1):
-            family = Family()
-            family.die_of_child(family.decline())
-            with broker.session("begin; select pg_advisory_xact_lock(queen._lock_number('job_checks'));"):
-                self.assertEqual([each.replay()["replayed"] for each in [family.orders, family.payments][::order]],
-                                 [1, 1])
-            broker.ack(family.payments.take())
-            [entry] = broker.step(family.orders.take(), "await", waits=[JOIN])["steps"]
-            self.assertEqual(entry["value"]["completed"], 1)
+    def test_a_parent_that_has_died_of_the_error_is_retried_in_bulk_after_its_child(self) -> None:
+        family = Family()
+        family.die_of_child(family.decline())
+        with broker.session("begin; select pg_advisory_xact_lock(queen._lock_number('job_checks'));"):
+            [skipped] = family.orders.replay()["skipped"]
+            self.assertIn("died of a child", skipped["reason"])
+            self.assertEqual([each.replay()["replayed"] for each in (family.payments, family.orders)], [1, 1])
+        broker.ack(family.payments.take())
+        [entry] = broker.step(family.orders.take(), "await", waits=[JOIN])["steps"]
+        self.assertEqual(entry["value"]["completed"], 1)
 
     def test_every_dead_letter_of_a_child_that_has_died_twice_stays(self) -> None:
         for is_replayed in (False, True):
