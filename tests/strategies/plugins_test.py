@@ -187,8 +187,9 @@ class Plugins(Scenario):
     def test_a_crash_names_the_plugin_and_the_call(self):
         self.load("QUEEN_UNFAIR_PLUGIN", isolate=False, crash=True)
         self.crash()
-        self.assertIn('the plugin "vendor" crashed the broker with SIGABRT in reseed_page(). To start without it',
-                      (self.broker.folder / "log").read_text())
+        # The source learns of the job from its first scan or from a mark, whichever comes first.
+        self.assertRegex(self.broker.log(), r'the plugin "vendor" crashed the broker with SIGABRT in '
+                                            r"(reseed_page|mark)\(\)\. To start without it")
 
     def test_a_paused_source_is_a_condition(self):
         self.load("QUEEN_UNFAIR_PLUGIN", slow=True)
