@@ -40,7 +40,7 @@ export(EXPORT queen-plugin-targets NAMESPACE queen:: FILE "${_uninstalled}/queen
 file(COPY "${CMAKE_CURRENT_BINARY_DIR}/queen-plugin-config-version.cmake" DESTINATION "${_uninstalled}")
 file(CONFIGURE OUTPUT "${_uninstalled}/queen-plugin-config.cmake" @ONLY CONTENT [[
 include("${CMAKE_CURRENT_LIST_DIR}/queen-plugin-targets.cmake")
-include("@PROJECT_SOURCE_DIR@/cmake/QueenPlugin.cmake")
+include("@PROJECT_SOURCE_DIR@/sdk/cmake/QueenPlugin.cmake")
 set(QUEEN_PLUGIN_CONFORMANCE_DIR "@PROJECT_SOURCE_DIR@/sdk/conformance")
 ]])
 
