@@ -421,7 +421,8 @@ constexpr std::array kOptions{
            kHour,
            "",
            "Interval between reloads of the maintenance and timer switches. A change made on "
-           "another broker takes effect here within this time.",
+           "another broker takes effect here within this time at the latest, and usually within "
+           "a second.",
            {"QUEEN_CACHE_REFRESH_INTERVAL_MS"},
            [](Settings& s, Value v) { s.system.switches_refresh = milliseconds(v.number); }},
     Option{"maintenance.retention_interval",
