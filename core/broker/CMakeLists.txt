@@ -42,7 +42,6 @@ queen_library(broker
     fetch/fetch_response.cpp
     fetch/fetcher.cpp
     fetch/positions.cpp
-    jobs/errors.cpp
     jobs/hidden_messages.cpp
     jobs/jobs.cpp
     jobs/queue_modes.cpp
@@ -136,6 +135,7 @@ queen_library(broker
     maintenance/scheduler.cpp
     messages/dead_letters.cpp
     messages/deliveries.cpp
+    messages/errors.cpp
     messages/message.cpp
     messages/message_browser.cpp
     messages/message_queries.cpp

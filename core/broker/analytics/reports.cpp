@@ -1,6 +1,6 @@
 #include "broker/analytics/reports.hpp"
 
-#include "broker/jobs/errors.hpp"
+#include "broker/messages/errors.hpp"
 #include "store/database.hpp"
 
 namespace queen::broker {

@@ -1,6 +1,6 @@
 #include "broker/dead_letters/bulk.hpp"
 
-#include "broker/jobs/errors.hpp"
+#include "broker/messages/errors.hpp"
 #include "broker/push/encryption.hpp"
 #include "store/database.hpp"
 

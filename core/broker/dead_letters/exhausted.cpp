@@ -3,7 +3,7 @@
 #include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
-#include "broker/jobs/errors.hpp"
+#include "broker/messages/errors.hpp"
 #include "broker/queues/redrive_origin.hpp"
 #include "broker/transactions/transaction.hpp"
 #include "model/encrypted_error.hpp"

@@ -2,8 +2,8 @@
 
 #include "base/json/json.hpp"
 #include "broker/groups/cursor_changes.hpp"
-#include "broker/jobs/errors.hpp"
 #include "broker/long_polling/announce.hpp"
+#include "broker/messages/errors.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/statistics/event_reporter.hpp"
 #include "broker/timers/timers.hpp"

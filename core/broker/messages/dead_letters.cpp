@@ -1,6 +1,6 @@
 #include "broker/messages/dead_letters.hpp"
 
-#include "broker/jobs/errors.hpp"
+#include "broker/messages/errors.hpp"
 #include "broker/messages/message_view.hpp"
 #include "store/database.hpp"
 

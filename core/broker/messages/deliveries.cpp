@@ -2,7 +2,7 @@
 
 #include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
-#include "broker/jobs/errors.hpp"
+#include "broker/messages/errors.hpp"
 #include "broker/messages/message_queries.hpp"
 #include "store/database.hpp"
 

@@ -1,7 +1,7 @@
 // Acks and lease extensions.
 #include "base/text/text.hpp"
 #include "broker/ack/ack.hpp"
-#include "broker/jobs/errors.hpp"
+#include "broker/messages/errors.hpp"
 #include "broker/pop/pop.hpp"
 #include "broker/push/encryption.hpp"
 #include "http/ack/ack_fields.hpp"

@@ -1,6 +1,6 @@
 // The routes under /streams/v1.
 #include "base/text/text.hpp"
-#include "broker/jobs/errors.hpp"
+#include "broker/messages/errors.hpp"
 #include "broker/transactions/transaction.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"

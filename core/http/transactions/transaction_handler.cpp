@@ -1,5 +1,5 @@
 #include "base/text/text.hpp"
-#include "broker/jobs/errors.hpp"
+#include "broker/messages/errors.hpp"
 #include "broker/produce/delayed_push.hpp"
 #include "broker/push/encryption.hpp"
 #include "broker/timers/timers.hpp"

@@ -1,4 +1,4 @@
-#include "broker/jobs/errors.hpp"
+#include "broker/messages/errors.hpp"
 
 #include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
