@@ -302,7 +302,8 @@ TEST_F(Isolation, TheLogOfTheHostHasTheSameLimit) {
     mark("log");
     take();
     EXPECT_TRUE(logs("the source prints too much, so some of its lines are dropped"));
-    EXPECT_THAT(logged("chatter "), testing::AllOf(testing::Ge(300U), testing::Lt(10'000U)));
+    EXPECT_THAT(logged("chatter in the log"),
+                testing::AllOf(testing::Ge(300U), testing::Lt(10'000U)));
 }
 
 TEST_F(Isolation, AnUnloadedSourceIsDestroyedAndItsProcessEnds) {

@@ -39,6 +39,7 @@ void misbehave(std::string_view fault) {
             std::puts("chatter\x1b");
         }
     } else if (fault == "nap") {
+        // The sleep is the fault: a source that is slow without using the processor.
         std::this_thread::sleep_for(std::chrono::milliseconds(30));
     } else if (fault == "map") {
         constexpr std::size_t kBytes = std::size_t{512} << 20U;

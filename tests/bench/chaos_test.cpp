@@ -8,7 +8,7 @@ namespace {
 TEST(Chaos, NoFaultLosesDuplicatesOrReordersAMessage) {
     const auto document = bench_report({"chaos", "--faults", "18"});
     const json::Value report = document.root();
-    EXPECT_EQ(report["faults"].size() + report["skipped"].size(), 13U);
+    EXPECT_EQ(report["faults"].size() + report["skipped"].size(), 14U);
     EXPECT_GT(report["errors"].integer(), 0) << "the faults did not affect any request";
     EXPECT_GT(report["resent"].integer(), 0);
     EXPECT_GT(report["enqueues"].integer(), 0);

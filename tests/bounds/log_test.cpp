@@ -53,8 +53,10 @@ TEST_F(BrokenLog, AFullPipeBlocksNeitherReconnectingNorStopping) {
 }
 
 TEST_F(BrokenLog, LinesThatCannotBeWrittenAreCounted) {
-    for (const std::string& redirect :
-         {std::string("exec 2>/dev/full"), "ulimit -f 0; exec 2>" + directory_.path() + "/log"}) {
+    const std::string log = directory_.path() + "/log";
+    // A sparse file that has reached the limit of a file's size.
+    const std::string at_limit = "truncate -s 1G " + log + "; ulimit -f 1048576; exec 2>>" + log;
+    for (const std::string& redirect : {std::string("exec 2>/dev/full"), at_limit}) {
         BrokerProcess broker(options(redirect));
         Api api(broker.port());
         EXPECT_EQ(api.push_ids("q", "p", {"a"}).status, 201) << redirect;

@@ -6,7 +6,6 @@ from harness.programs import (
     DAY, attempt, children, enqueue, every, first, invoke, loop, nap, nest, race, receive, sleep,
     step, together, version, wait,
 )
-from harness.scenario import PREVIOUS
 
 VOTE = receive("vote", "vote")
 
@@ -150,12 +149,12 @@ class Defaults(FlowScenario):
 
 
 class Rewrites(FlowScenario):
-    """The previous release begins each job, and the changelog's edit finishes it."""
+    """The last release without that check begins each job, and the changelog's edit finishes it."""
 
     def test_half_done_jobs_finish_and_repeat_no_step(self) -> None:
         self.own_app().add_saga()
         self.app.start()
-        old = self.app.work(released=PREVIOUS)
+        old = self.app.work(released="0.7.0")
         notes, items = ([loop(2, receive(name, name), step(f"log {name}"))]
                         for name in ("note", "item"))
         # The program, the messages before and after the upgrade, and the steps that run.

@@ -140,7 +140,8 @@ class Schema14(Schema13):
 
 class RollingDeploy(Receives):
     def test_the_previous_release_finishes_the_receives_that_this_one_has_begun(self) -> None:
-        begin_receives(self.own_app(), None)
+        self.own_app().start()  # the first driver is the client, and the worker stops
+        begin_receives(self.app, None)
         self.finish_receives(PREVIOUS)
 
     def test_the_previous_release_finishes_a_job_with_a_saved_failure(self) -> None:

@@ -1,7 +1,7 @@
 """A value arrives as it was sent, or its call or its reader gets an error."""
 from harness.modules import ModuleScenario
 from harness.programs import DAY
-from harness.scenario import PREVIOUS, Scenario
+from harness.scenario import Scenario
 from support.waiting import eventually
 
 LOST = {"large": {"result": "x", "repeat": 70_000}, "not JSON": {"badResult": True},
@@ -144,7 +144,7 @@ class Handlers(ModuleScenario):
 
     def test_a_replay_does_not_check_what_is_stored(self) -> None:
         self.create_queue()
-        old = self.work_with_release(PREVIOUS, **MISTAKEN_WORKFLOW)
+        old = self.work_with_release("0.7.0", **MISTAKEN_WORKFLOW)  # it lacks these checks
         self.enqueue("order", "begun")
         eventually(lambda: self.broker.job(self.queue, "begun").get("waitsFor") == "go")
         old.terminate()

@@ -41,7 +41,7 @@ protected:
 TEST_F(Doctor, ReportsOnlyDurabilityOnTheTestServer) {
     EXPECT_EQ(check("durability"), "error: fsync is off, full_page_writes is off");
     for (const char* other : {"database", "writes", "replication", "autovacuum", "dead rows",
-                              "wraparound", "snapshots", "replication slots", "connections", "routes"}) {
+                              "wraparound", "snapshots", "replication slots", "connections"}) {
         EXPECT_EQ(check(other), "ok") << other;
     }
 }

@@ -30,8 +30,8 @@ const std::map<std::string, std::set<std::string>> kArrows{
 
 /// A path may include its own layer and earlier ones. The longest prefix decides its layer.
 const std::vector<std::string> kLayers{
-    "sdk/",   "core/",    "plugins/",       "compare/simulator/", "cli/",  "harness/",
-    "bench/", "compare/", "bench/main.cpp", "examples/",          "tests/"};
+    "sdk/",     "console/", "core/",    "plugins/",       "compare/simulator/", "cli/",
+    "harness/", "bench/",   "compare/", "bench/main.cpp", "examples/",          "tests/"};
 const std::vector<std::string> kIncludePath{
     "", "core/", "sdk/include/", "sdk/conformance/", "plugins/", "bench/", "compare/", "tests/"};
 
@@ -327,7 +327,8 @@ Findings clocks(const Tree& tree) {
         R"(^(harness|bench/sweep|examples|tests/(http|crash|cluster|sdk|support))/.*)");
     // Each with its reason in the source.
     const std::set<std::string> may_wait{"harness/eventually.hpp", "bench/pause.cpp",
-                                         "core/app/embedded/data_directory.cpp"};
+                                         "core/app/embedded/data_directory.cpp",
+                                         "tests/abi/moody.cpp"};
     Findings findings;
     for (const std::string& path : files(tree, "", kSources)) {
         // A plugin cannot link the broker's clocks, and the SDK has only the steady one.

@@ -121,7 +121,7 @@ TEST_F(Install, AnOlderSignatureIsRemoved) {
 // A statement that is running during an upgrade may still call it.
 TEST_F(Install, AnInternalFunctionWithOtherRowTypesIsRetiredBeforeItIsDropped) {
     const std::string signatures = "select count(*) from pg_proc where proname = '_f'";
-    for (const std::string type : {"pop", "candidate"}) {
+    for (const std::string type : {"pop_v2", "candidate"}) {
         sql.query(
             "select queen._install_functions(1, '', $1)",
             {"CREATE OR REPLACE FUNCTION queen._f(queen." + type + ") RETURNS int RETURN 1;"});

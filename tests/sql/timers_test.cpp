@@ -302,21 +302,23 @@ TEST_F(Timers, TheTableIsAsDescribed) {
                       "join pg_collation c on c.oid = a.attcollation and c.collname = 'C' where "
                       "a.attrelid = 'queen.log_timers'::regclass and a.attnum > 0"),
               "queue timer_key");
-    EXPECT_EQ(sql.one("select string_agg(indexdef, '; ' order by indexname) from pg_indexes where "
-                      "schemaname = 'queen' and tablename = 'log_timers'"),
-              "CREATE INDEX idx_log_timers_visible ON queen.log_timers USING btree (shard, "
-              "visible_at); CREATE INDEX log_timers_line ON queen.log_timers USING btree "
-              "(tenant_id, _timer_place(attempts, deliver_at, visible_at)) WHERE (attempts >= 0); "
-              "CREATE INDEX log_timers_owner ON queen.log_timers USING btree (tenant_id, owner) "
-              "WHERE (owner IS NOT NULL); "
-              "CREATE UNIQUE INDEX log_timers_pkey ON queen.log_timers USING btree "
-              "(tenant_id, queue, timer_key); CREATE INDEX log_timers_readable ON queen.log_timers "
-              "USING btree (tenant_id, queue, timer_key) WHERE ((recurrence IS NOT NULL) AND "
-              "(NOT encrypted) AND (owner IS NULL)); CREATE INDEX log_timers_recurring ON "
-              "queen.log_timers USING btree (tenant_id) WHERE (recurrence IS NOT NULL); "
-              "CREATE INDEX log_timers_resumes ON queen.log_timers USING btree (tenant_id) "
-              "WHERE resumes; CREATE INDEX log_timers_skipping ON queen.log_timers USING btree "
-              "(queue) WHERE (skipped_at IS NOT NULL)");
+    EXPECT_EQ(
+        sql.one("select string_agg(indexdef, '; ' order by indexname) from pg_indexes where "
+                "schemaname = 'queen' and tablename = 'log_timers'"),
+        "CREATE INDEX idx_log_timers_visible ON queen.log_timers USING btree (shard, "
+        "visible_at); CREATE INDEX log_timers_line ON queen.log_timers USING btree "
+        "(tenant_id, _timer_place(attempts, deliver_at, visible_at)) WHERE (attempts >= 0); "
+        "CREATE INDEX log_timers_owner ON queen.log_timers USING btree (tenant_id, owner) "
+        "WHERE (owner IS NOT NULL); "
+        "CREATE UNIQUE INDEX log_timers_pkey ON queen.log_timers USING btree "
+        "(tenant_id, queue, timer_key); CREATE INDEX log_timers_readable ON queen.log_timers "
+        "USING btree (tenant_id, queue, timer_key) WHERE ((recurrence IS NOT NULL) AND "
+        "(NOT encrypted) AND (owner IS NULL)); CREATE INDEX log_timers_recurring ON "
+        "queen.log_timers USING btree (tenant_id) WHERE (recurrence IS NOT NULL); "
+        "CREATE INDEX log_timers_resumes ON queen.log_timers USING btree (tenant_id) "
+        "WHERE resumes; CREATE INDEX log_timers_skipping ON queen.log_timers USING btree "
+        "(queue) WHERE (skipped_at IS NOT NULL); CREATE INDEX log_timers_unknown_zone ON "
+        "queen.log_timers USING btree (tenant_id) WHERE (last_error = 'unknown time zone'::text)");
     EXPECT_EQ(sql.integer("select count(*) from pg_constraint where conrelid = "
                           "'queen.log_timers'::regclass and contype = 'f'"),
               0);

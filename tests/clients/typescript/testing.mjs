@@ -29,13 +29,13 @@ export default function () {
     const task = app.task('seven', { queue: crypto.randomUUID(), track: true }, () => 7);
     {
       using jobs = capture(app);
-      await task.enqueue();
+      await task.enqueue({});
       assert.equal(jobs.enqueued.length, 1);
     }
     let ended;
     {
       await using worker = (ended = app.start());
-      assert.equal(await (await task.enqueue()).result(), 7);
+      assert.equal(await (await task.enqueue({})).result(), 7);
       assert.ok(worker.healthy);
     }
     assert.equal(await Promise.race([ended.done, setImmediate('running')]), undefined);

@@ -163,12 +163,13 @@ TEST_F(Recurrence, ADeadLetteredOccurrenceDoesNotEndTheSeries) {
     EXPECT_EQ(column("attempts"), "0");
 }
 
-TEST_F(Recurrence, AZoneThatIsNoLongerKnownFallsBackToUtc) {
+TEST_F(Recurrence, AZoneThatIsNoLongerKnownIsLookedForEveryMinute) {
     apply(cron("@daily", "Asia/Tokyo"));
     database_.sql(R"(update queen.log_timers set recurrence['timezone'] = '"Asia/Gone"')");
     set_clock("2030-01-01 15:00Z");
     run_cycles(1);
-    EXPECT_EQ(due(), "2030-01-02 00:00");
+    EXPECT_EQ(due(), "2030-01-01 15:01");
+    EXPECT_EQ(column("last_error"), "unknown time zone");
 }
 
 TEST_F(Recurrence, CronFollowsTheCalendar) {
