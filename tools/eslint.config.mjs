@@ -8,6 +8,7 @@ import typescript from 'typescript-eslint';
 export default defineConfig(
   js.configs.recommended,
   { languageOptions: { globals: globals.node }, rules: { eqeqeq: ['error', 'smart'], 'max-lines': ['error', 600] } },
+  { files: ['**/*.mjs'], rules: { 'no-unused-vars': ['error', { ignoreUsingDeclarations: true }] } },
   { files: ['**/*.{ts,tsx,mts,cts}'], extends: [typescript.configs.recommended] },
   // These tests also contain functions that run in the page.
   { files: ['tests/console/**'], languageOptions: { globals: globals.browser } },

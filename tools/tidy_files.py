@@ -13,7 +13,8 @@ from pathlib import Path
 HEADERS = (".hpp", ".h")
 PATTERNS = ("*.cpp", "*.c", "*.hpp", "*.h")
 INCLUDE = re.compile(r'^#include ["<](.+?)[">]', re.MULTILINE)
-INCLUDE_PATH = ("core", "sdk/include", "sdk/conformance", "plugins", "tests", "bench", "compare", ".")
+INCLUDE_PATH = (
+    "core", "sdk/include", "sdk/conformance", "plugins", "tests", "bench", "compare", ".")
 
 
 def git_names(command: str, *options: str) -> set[str]:

@@ -73,7 +73,8 @@ class Recording(unittest.TestCase):
 
     def test_shared_slots_are_noted(self):
         self.broker.push("shared", [1])
-        self.broker.call("workers", {"id": "s", "slots": 3, "sharesSlots": True, "queues": [{"name": "shared"}]})
+        self.broker.call("workers", {"id": "s", "slots": 3, "sharesSlots": True,
+                                     "queues": [{"name": "shared", "slots": 3}]})
         self.assertEqual(self.record("shared")[1]["unmodelled"], ["shared slots"])
 
     def test_a_cumulative_ack_ends_its_batch_and_the_rest_is_the_opening_backlog(self):

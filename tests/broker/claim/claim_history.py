@@ -33,11 +33,12 @@ class Site:
     def array(self, type_name, items):
         row = self.database.cursor().mogrify
         return f"array[{', '.join(row('row(' + ', '.join(['%s'] * len(item)) + ')', item) for item in items)}]" \
-               f"::queen.{type_name}[]"
+               f"::{type_name}[]"
 
-    def requests(self, completions, pops, candidates, pop_type="pop_v2"):
+    def requests(self, completions, pops, candidates, pop_type="queen.pop_v2"):
         """The first three arguments of log_consume_v5."""
-        return ", ".join(map(self.array, ("completion", pop_type, "candidate"), (completions, pops, candidates)))
+        types = "queen.completion", pop_type, "queen.candidate"
+        return ", ".join(map(self.array, types, (completions, pops, candidates)))
 
     def pass_seconds(self, seconds):
         self.rows("select setval('public.seconds', last_value + %s) from public.seconds", seconds)

@@ -19,11 +19,11 @@ def released_functions():
     """Moves the functions of schema 8 to the schema `oracle`. They work on today's tables."""
     with tarfile.open(Path(__file__).parents[2] / "sql/upgrade/release_8.tar.xz") as archive:
         dump = archive.extractfile("release_8.sql").read().decode()
-    types = re.findall(r"^CREATE TYPE queen\.(?:piece|key_limits|selection) AS .*?;$", dump, re.M | re.S)
+    types = re.findall(r"^CREATE TYPE queen\.(?:piece|pop|key_limits|selection) AS .*?;$", dump, re.M | re.S)
     functions = {match[1]: match[0]
                  for match in re.finditer(r"^CREATE FUNCTION queen\.(\w+)\(.*?AS (\$_?\$).*?\2;$", dump, re.M | re.S)
                  if match[1] not in ("_clock", "_new_run") and not re.search(r"queen\.step_write\b", match[0])}
-    text = re.sub(r"queen\.(piece|key_limits|selection)\b", r"oracle.\1", "\n".join([*types, *functions.values()]))
+    text = re.sub(r"queen\.(piece|pop|key_limits|selection)\b", r"oracle.\1", "\n".join([*types, *functions.values()]))
     text = text.replace("queen.claimed_v2", "tests.claim_row")
     # This shortcut lets a later pop choose its key before an earlier one. The general path serves them in order.
     text = text.replace("IF v_first_runs IS NOT NULL THEN", "IF v_first_runs IS NOT NULL AND p_pops[2] IS NULL THEN")
@@ -74,7 +74,7 @@ class Oracle(Case):
     def compare_call(self, history, seen):
         completions, pops, candidates, shared, chooses = history.call()
         arguments = f"{site.requests(completions, pops, candidates)}, false, null, {shared}"
-        earlier = site.requests(completions, [pop[:-1] for pop in pops], candidates, pop_type="pop")
+        earlier = site.requests(completions, [pop[:-1] for pop in pops], candidates, pop_type="oracle.pop")
         with database.transaction(force_rollback=True):
             expected = effects(history.queue, "oracle.log_consume_v3", f"{earlier}, false, null, {shared}")
         with database.transaction():

@@ -121,7 +121,7 @@ class ShortPaths(Case):
         ack = (3, TENANT, partition, "__QUEUE_MODE__", lease, None, offset, "completed", "", None, b"42", False, False,
                None, None, None)
         # A shared cursor's deadline is any lower bound. A completion leaves it, and the general ack may advance it.
-        return self.compare(f"select r::text from queen.log_ack_v3({site.array('ack_v2', [ack])}, false, '{{}}', "
+        return self.compare(f"select r::text from queen.log_ack_v3({site.array('queen.ack_v2', [ack])}, false, '{{}}', "
                             "false) r", delivery_state(queue, ignored="lease_expires_at"))
 
     @with_seeds
@@ -187,7 +187,7 @@ class ShortPaths(Case):
                            chance.random() < 0.1, chance.choice([-2, -1, -1, last]), *verified_range,
                            "{" + ",".join(jobs) + "}")
                 self.compare("select to_jsonb(r) || jsonb_build_object('frames', nullif(frames, '{}')) from unnest("
-                             f"queen.log_append_v3({site.array('segment_v2', [segment])}, {chance.random() < 0.5}, "
+                             f"queen.log_append_v3({site.array('queen.segment_v2', [segment])}, {chance.random() < 0.5}, "
                              "null)) r", state)
         self.assertEqual(self.applied["_append_one"], 15 * len(seeds))
 
@@ -208,7 +208,7 @@ class ShortPaths(Case):
                      chance.choice([None, "task"]), None)
                     for key in chance.sample(range(40), 4)]
                 self.compare(f"select queen.log_timers_apply_v3('{TENANT}', "
-                             f"{site.array('timer_operation_v2', operations)})::text", state)
+                             f"{site.array('queen.timer_operation_v2', operations)})::text", state)
         self.assertTrue(len(seeds) < self.applied["_insert_timers"] < 7 * len(seeds), self.applied)
 
     @with_seeds
