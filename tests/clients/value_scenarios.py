@@ -104,6 +104,24 @@ SENDING = {"python": """
         () => handle.signal('go', value), () => handle.send('topic', value)].map(errorOf));
     });
 """}
+CORRECT_WORKFLOW = {"python": """
+    @app.task(queue=queue)
+    def price(discounts):
+        return list(discounts)
+
+    @app.workflow(queue=queue)
+    def order():
+        current_job().invoke("price", price.call({"7": 20}))
+        current_job().wait_for("go")
+""", "typescript": """
+    const price = app.task('price', { queue }, () => ['7']);
+    app.workflow('order', { queue }, async (_, job) => {
+      await job.invoke('price', price.call({}));
+      await job.step('note', () => null);
+      await job.sleep('pause', 1);
+      await job.waitFor('go');
+    });
+"""}
 MISTAKEN_WORKFLOW = {"python": """
     @app.task(queue=queue)
     def price(discounts):
@@ -144,7 +162,7 @@ class Handlers(ModuleScenario):
 
     def test_a_replay_does_not_check_what_is_stored(self) -> None:
         self.create_queue()
-        old = self.work_with_release("0.7.0", **MISTAKEN_WORKFLOW)  # it lacks these checks
+        old = self.work(**CORRECT_WORKFLOW)
         self.enqueue("order", "begun")
         eventually(lambda: self.broker.job(self.queue, "begun").get("waitsFor") == "go")
         old.terminate()

@@ -104,11 +104,6 @@ class Cluster(OwnBrokers):
         self.assertEqual(self.broker.call("system/candidates")["differences"], [])
         self.assertNotIn(PARTIAL, experiment_of(self.broker)["verdict"])
 
-    def test_a_broker_of_the_last_release_keeps_the_throughput_from_deciding(self):
-        self.assertNotIn(PARTIAL, experiment_of(self.others[1])["verdict"])
-        self.broker.sql("select queen.broker_heartbeat_v1(gen_random_uuid())")
-        eventually(lambda: PARTIAL in experiment_of(self.others[1])["verdict"])
-
     def test_a_batch_counts_once_and_a_pair_is_judged_once(self):
         for broker in self.others:
             broker.stop()

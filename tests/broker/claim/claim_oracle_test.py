@@ -22,7 +22,8 @@ def released_functions():
     types = re.findall(r"^CREATE TYPE queen\.(?:piece|pop|key_limits|selection) AS .*?;$", dump, re.M | re.S)
     functions = {match[1]: match[0]
                  for match in re.finditer(r"^CREATE FUNCTION queen\.(\w+)\(.*?AS (\$_?\$).*?\2;$", dump, re.M | re.S)
-                 if match[1] not in ("_clock", "_new_run") and not re.search(r"queen\.step_write\b", match[0])}
+                 if match[1] not in ("_clock", "_new_run")
+                 and not re.search(r"queen\.step_(write|request|record)\b", match[0])}
     text = re.sub(r"queen\.(piece|pop|key_limits|selection)\b", r"oracle.\1", "\n".join([*types, *functions.values()]))
     text = text.replace("queen.claimed_v2", "tests.claim_row")
     # This shortcut lets a later pop choose its key before an earlier one. The general path serves them in order.

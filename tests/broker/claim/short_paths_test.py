@@ -187,7 +187,8 @@ class ShortPaths(Case):
                            chance.random() < 0.1, chance.choice([-2, -1, -1, last]), *verified_range,
                            "{" + ",".join(jobs) + "}")
                 self.compare("select to_jsonb(r) || jsonb_build_object('frames', nullif(frames, '{}')) from unnest("
-                             f"queen.log_append_v3({site.array('queen.segment_v2', [segment])}, {chance.random() < 0.5}, "
+                             f"queen.log_append_v3({site.array('queen.segment_v2', [segment])}, "
+                             f"{chance.random() < 0.5}, "
                              "null)) r", state)
         self.assertEqual(self.applied["_append_one"], 15 * len(seeds))
 
