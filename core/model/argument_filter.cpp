@@ -2,6 +2,7 @@
 
 #include "base/json/json.hpp"
 
+#include <array>
 #include <bitset>
 #include <span>
 
@@ -21,12 +22,13 @@ std::string_view without_zero_fraction(std::string_view number) {
 
 class ArgumentFilter::Visitor final : public json::Events {
 public:
-    explicit Visitor(std::span<const Condition> conditions) : conditions_(conditions) {}
+    explicit Visitor(const ArgumentFilter& filter)
+        : conditions_(filter.conditions_), prefers_own_(filter.prefers_own_) {}
 
     std::optional<Match> result() {
         const bool is_call = task_ && has_args_;
         Met& met = is_call ? met_in_args_ : met_;
-        if (met.paths.size() < conditions_.size()) {
+        if (met.paths.size() < conditions_.size() || (met.own & ~met.met_by_own).any()) {
             return std::nullopt;
         }
         return Match{is_call ? std::move(*task_) : "", std::move(met.paths)};
@@ -52,6 +54,11 @@ public:
             in_args_ = name == "args";
             has_args_ = has_args_ || in_args_;
         }
+        for (std::size_t i = 0; prefers_own_ && i < conditions_.size(); ++i) {
+            for (Met* met : {&met_, &met_in_args_}) {
+                met->own[i] = met->own[i] || met->is_own(path_, conditions_[i].name);
+            }
+        }
         return true;
     }
     bool begin_object(std::size_t /*begin*/) override {
@@ -68,15 +75,28 @@ public:
 
 private:
     struct Met {
-        void add(std::size_t condition, std::string_view path) {
+        void add(std::size_t condition, std::string_view path, std::string_view name) {
+            const std::string_view shown = path.substr(path.empty() ? 0 : 1);
             if (!conditions.test(condition)) {
                 conditions.set(condition);
-                paths.emplace_back(path.substr(path.empty() ? 0 : 1));
+                places.at(condition) = paths.size();
+                paths.emplace_back(shown);
+            }
+            if (own.test(condition) && is_own(path, name)) {
+                met_by_own.set(condition);
+                paths.at(places.at(condition)) = shown;
             }
         }
+        bool is_own(std::string_view path, std::string_view name) const {
+            return !name.empty() && path.starts_with(root) && path.substr(root.size()) == name;
+        }
 
-        std::bitset<kMaxConditions> conditions;
-        std::vector<std::string> paths;
+        std::string_view root; ///< how the paths of the job's own arguments begin
+        std::bitset<kMaxConditions> conditions{};
+        std::bitset<kMaxConditions> own{}; ///< those whose name is such an argument
+        std::bitset<kMaxConditions> met_by_own{};
+        std::vector<std::string> paths{};
+        std::array<std::size_t, kMaxConditions> places{}; ///< in `paths`
     };
 
     bool visit(std::string_view text, bool is_number) {
@@ -84,9 +104,9 @@ private:
             const std::string_view value = conditions_[i].value;
             if (text == (is_number ? without_zero_fraction(value) : value) &&
                 is_at(conditions_[i].name)) {
-                met_.add(i, path_);
+                met_.add(i, path_, conditions_[i].name);
                 if (in_args_) {
-                    met_in_args_.add(i, path_);
+                    met_in_args_.add(i, path_, conditions_[i].name);
                 }
             }
         }
@@ -99,15 +119,16 @@ private:
     }
 
     std::span<const Condition> conditions_;
+    bool prefers_own_;
     std::string path_;                 ///< a dot and the name, for each enclosing member
     std::vector<std::size_t> parents_; ///< the length of the path at each open object
     std::optional<std::string> task_;
     bool has_args_ = false, in_args_ = false;
-    Met met_, met_in_args_;
+    Met met_{.root = "."}, met_in_args_{.root = ".args."};
 };
 
 std::optional<ArgumentFilter::Match> ArgumentFilter::match(std::string_view payload) const {
-    Visitor visitor(conditions_);
+    Visitor visitor(*this);
     return json::parse(payload, visitor) ? visitor.result() : std::nullopt;
 }
 

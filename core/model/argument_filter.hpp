@@ -18,6 +18,8 @@ public:
     void require(std::string name, std::string value) {
         conditions_.push_back({std::move(name), std::move(value)});
     }
+    /// From now on, a payload that has a name among its own arguments is compared by that alone.
+    void prefer_own_arguments() noexcept { prefers_own_ = true; }
     bool empty() const noexcept { return conditions_.empty(); }
 
     struct Match {
@@ -34,6 +36,7 @@ private:
     class Visitor;
 
     std::vector<Condition> conditions_;
+    bool prefers_own_ = false;
 };
 
 } // namespace queen

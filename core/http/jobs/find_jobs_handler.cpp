@@ -78,7 +78,8 @@ Response post_find_jobs(Call& call) {
 }
 
 Response post_remove_matching(Call& call) {
-    QUEEN_TRY(const auto request, read_removal(call));
+    QUEEN_TRY(auto request, read_removal(call));
+    request.search.arguments.prefer_own_arguments();
     const broker::JobSearch& search = request.search;
     if (search.state && request.removal.unfinished) {
         co_return fail(Errc::invalid_argument, "state cannot be combined with unfinished");
