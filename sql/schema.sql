@@ -1650,6 +1650,7 @@ CREATE TABLE log_timers (
     last_at timestamp with time zone,
     skipped bigint,
     skipped_at timestamp with time zone,
+    missed_at timestamp with time zone,
     PRIMARY KEY (tenant_id, queue, timer_key)
 ) WITH (autovacuum_vacuum_cost_delay=0,
         autovacuum_vacuum_scale_factor=0,

@@ -297,7 +297,7 @@ TEST_F(Timers, TheTableIsAsDescribed) {
         "owner text, declared_at timestamp with time zone, latest_at timestamp with time zone, "
         "next_at timestamp with time zone, next_txn text, parked boolean, resumes boolean, paused "
         "boolean, last_at timestamp with time zone, skipped bigint, skipped_at timestamp with time "
-        "zone");
+        "zone, missed_at timestamp with time zone");
     EXPECT_EQ(sql.one("select string_agg(a.attname, ' ' order by a.attnum) from pg_attribute a "
                       "join pg_collation c on c.oid = a.attcollation and c.collname = 'C' where "
                       "a.attrelid = 'queen.log_timers'::regclass and a.attnum > 0"),

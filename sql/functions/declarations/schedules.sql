@@ -1,5 +1,17 @@
 -- Recurring timers that an application declares in its code.
 
+-- When a schedule that is declared again is due. It makes up for the occurrence that it has missed, unless another one has
+-- fired the same call since. Encrypted calls cannot be compared, so a newer schedule of the task counts then.
+CREATE OR REPLACE FUNCTION queen._resumed_time(t queen.log_timers) RETURNS timestamptz
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN CASE WHEN t.claim_token IS NULL AND NOT EXISTS (
+                    SELECT FROM queen.log_timers o
+                    WHERE o.tenant_id = t.tenant_id AND o.owner = t.owner AND o.last_at >= t.missed_at AND o.task = t.task
+                      AND (o.payload = t.payload OR t.encrypted AND o.created_at > t.created_at))
+                THEN t.missed_at ELSE t.deliver_at END;
+END $$;
+
 -- Records that p_owner still declares these timers. Returns timers, each with one of these kinds:
 --
 --   missing  it is declared, and does not exist
@@ -14,7 +26,11 @@ LANGUAGE plpgsql AS $$
 DECLARE
     v_now timestamptz := queen._clock();
 BEGIN
-    UPDATE queen.log_timers t SET owner = p_owner, declared_at = v_now
+    UPDATE queen.log_timers t SET
+        owner = p_owner, declared_at = v_now, missed_at = NULL,
+        (deliver_at, txn) = (
+            SELECT r.at, CASE WHEN r.at = t.deliver_at THEN t.txn ELSE queen._occurrence_txn(t.series_txn, r.at) END
+            FROM (SELECT CASE WHEN t.missed_at IS NULL THEN t.deliver_at ELSE queen._resumed_time(t) END AS at OFFSET 0) r)
     WHERE t.ctid = ANY (ARRAY(
         SELECT l.ctid FROM unnest(p_timers) n,
              LATERAL (SELECT l.ctid FROM queen.log_timers l

@@ -86,13 +86,15 @@ END $$;
 
 REVOKE ALL ON FUNCTION queen.enqueue(text, jsonb, text, text, jsonb) FROM PUBLIC;
 
--- The elements of a batch as columns, numbered from 0.
+-- The elements of a batch as columns, numbered from 0. `payloadText` keeps what jsonb would change: the order of keys,
+-- and how numbers are written.
 CREATE OR REPLACE FUNCTION queen._enqueue_items(p_items jsonb)
 RETURNS TABLE (n bigint, item jsonb, queue text, partition text, transaction_id text, payload jsonb,
                headers jsonb)
 LANGUAGE sql IMMUTABLE AS $$
     SELECT e.n - 1, e.item, e.item ->> 'queue', coalesce(nullif(e.item ->> 'partition', ''), 'Default'),
-           e.item ->> 'transactionId', e.item -> 'payload', nullif(e.item -> 'headers', 'null')
+           e.item ->> 'transactionId', coalesce(e.item -> 'payload', (e.item ->> 'payloadText')::jsonb),
+           nullif(e.item -> 'headers', 'null')
     FROM jsonb_array_elements(p_items) WITH ORDINALITY AS e (item, n)
 $$;
 
@@ -121,7 +123,7 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT p_value BETWEEN '0' AND '999999999999' $$;
 CREATE OR REPLACE FUNCTION queen._job_fields_error(p_item jsonb) RETURNS text
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
-    v jsonb := jsonb_strip_nulls(p_item - 'payload' - 'headers');
+    v jsonb := jsonb_strip_nulls(p_item - '{payload,payloadText,headers}'::text[]);
 BEGIN
     RETURN CASE
         WHEN NOT queen._is_name(v -> 'taskName')
@@ -179,9 +181,9 @@ CREATE OR REPLACE FUNCTION queen.enqueue_for_tenant(tenant uuid, items jsonb) RE
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
     c_carried CONSTANT text[] := ARRAY['taskName'];
-    c_others  CONSTANT text[] := ARRAY['queue', 'payload', 'partition', 'transactionId', 'headers', 'priority', 'jobId',
-                                       'track', 'delayMs', 'deliverAt', 'deduplicate', 'debounceKey', 'maxWaitMs',
-                                       'taskAliases'];
+    c_others  CONSTANT text[] := ARRAY['queue', 'payload', 'payloadText', 'partition', 'transactionId', 'headers',
+                                       'priority', 'jobId', 'track', 'delayMs', 'deliverAt', 'deduplicate',
+                                       'debounceKey', 'maxWaitMs', 'taskAliases'];
     c_fields  CONSTANT text[] := c_others || c_carried;
     v_error   text;
 BEGIN
@@ -201,9 +203,12 @@ BEGIN
                    OR jsonb_typeof(i.item -> 'partition') NOT IN ('string', 'null')
                    OR jsonb_typeof(i.item -> 'transactionId') NOT IN ('string', 'null')
                   THEN 'queue, partition and transactionId must be strings'
+              WHEN i.item ? 'payload' AND i.item ? 'payloadText' OR jsonb_typeof(i.item -> 'payloadText') <> 'string'
+                  THEN 'payloadText must be a string, and takes the place of payload'
               ELSE coalesce(queen._enqueue_error(i.queue, i.partition, i.transaction_id, i.payload, i.text, i.headers),
-                            CASE WHEN i.item ?| c_fields[6:] THEN queen._job_fields_error(i.item) END) END AS error
-          FROM (SELECT e.*, e.payload::text AS text FROM queen._enqueue_items(items) e OFFSET 0) i
+                            CASE WHEN i.item ?| c_fields[7:] THEN queen._job_fields_error(i.item) END) END AS error
+          FROM (SELECT e.*, coalesce(e.item ->> 'payloadText', e.payload::text) AS text
+                FROM queen._enqueue_items(items) e OFFSET 0) i
           OFFSET 0) c
     WHERE c.error IS NOT NULL LIMIT 1;
     IF FOUND THEN
@@ -218,7 +223,8 @@ BEGIN
     INSERT INTO queen.log_staged (created_at, tenant_id, queue, partition, transaction_id, headers, payload,
                                   priority, job_id, task, task_aliases, debounce_key, max_wait_ms, deliver_at)
     SELECT queen._clock(), tenant, i.queue, i.partition, i.transaction_id,
-           queen._with_options(i.headers, jsonb_strip_nulls(i.item - c_others)), i.payload::text,
+           queen._with_options(i.headers, jsonb_strip_nulls(i.item - c_others)),
+           coalesce(i.item ->> 'payloadText', i.payload::text),
            nullif(least(greatest((i.item ->> 'priority')::numeric, 0), 5), 0),
            coalesce(i.item ->> 'jobId', CASE WHEN i.item -> 'track' = 'true' THEN gen_random_uuid()::text END),
            i.item ->> 'taskName', nullif(i.item -> 'taskAliases', 'null'), i.item ->> 'debounceKey',

@@ -221,6 +221,7 @@ LANGUAGE sql STABLE AS $$
                    WHEN e.kind = 'undecryptable' THEN queen._awaits_key(q.id, e.at, p_now) END
           AND NOT queen._concerns_source(e.kind)
           AND (e.kind <> 'expired' OR q.id NOT IN (SELECT l.queue_id FROM losses l))
+          AND (e.kind <> 'dropped' OR NOT q.loss_expected)
           AND (e.kind <> 'throttled' OR s.backlog > s.processing + coalesce(w.backing_off, 0))) c
     UNION ALL
     SELECT l.queue_id, 'locked', NULL, NULL, NULL, NULL, l.since, format(' Its process id is %s.', l.pid), NULL, NULL

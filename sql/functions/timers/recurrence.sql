@@ -131,9 +131,23 @@ LANGUAGE sql VOLATILE AS $$
             || substr(gen_random_uuid()::text, 16))::uuid
 $$;
 
+-- Whether the App of a schedule has live workers, and none of them declares it, as after a deploy that has renamed it.
+CREATE OR REPLACE FUNCTION queen._is_undeclared(t queen.log_timers) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    RETURN EXISTS (SELECT FROM queen._live_workers(t.tenant_id, '', 'schedules', t.owner COLLATE "default", v_now))
+           AND NOT EXISTS (SELECT FROM queen._live_workers(t.tenant_id, t.queue COLLATE "default", 'schedule',
+                                                           t.timer_key COLLATE "default", v_now));
+END $$;
+
 -- Whether a recurring timer lets its times pass without a message.
 CREATE OR REPLACE FUNCTION queen._rests(t queen.log_timers) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT t.paused OR t.last_error = queen._unknown_zone() $$;
+LANGUAGE sql STABLE AS $$
+    SELECT CASE WHEN t.paused OR t.last_error = queen._unknown_zone() THEN true
+                WHEN t.owner IS NOT NULL THEN queen._is_undeclared(t) END
+$$;
 
 -- Deletes locked timers that have been fired or dead-lettered, and moves recurring ones to their
 -- next occurrence. Without p_fired, they have been left out.
@@ -163,6 +177,8 @@ BEGIN
         next_at = NULL, next_txn = NULL, last_at = CASE WHEN p_fired THEN v_now ELSE t.last_at END,
         skipped = CASE WHEN p_fired OR queen._rests(t) THEN t.skipped ELSE coalesce(t.skipped, 0) + 1 END,
         skipped_at = CASE WHEN p_fired OR queen._rests(t) THEN t.skipped_at ELSE v_now END,
+        missed_at = CASE WHEN p_fired OR t.paused OR t.last_error = queen._unknown_zone() THEN NULL
+                         WHEN queen._rests(t) THEN t.deliver_at END,
         message_id = queen._message_id(v_now),
         attempts = 0, claim_token = NULL, claimed_until = NULL
     WHERE t.ctid = ANY (p_rows);

@@ -503,6 +503,30 @@ class Schedules(Declared):
         self.assertIn("queenctl schedules pause", broker.ctl("timers", "cancel", *self.timer.values()).stderr)
         self.assertEqual(self.crons(), [])
 
+    def deploy(self, key: str, payload: str) -> str:
+        """Starts a worker with one schedule of the task `bill`, and returns its id."""
+        self.timer["timerKey"], worker = key, str(uuid.uuid4())
+        if self.declare_timer(key, worker)["missing"]:
+            operation = self.operation("* * * * *", taskName="bill", payload=payload, txn=key)
+            [result] = broker.native("POST", "/timers", operation)["results"]
+            self.declare_timer(key, worker, messageId=result["messageId"])
+        return worker
+
+    def test_a_renamed_schedule_waits_and_catches_up_unless_its_call_has_fired(self) -> None:
+        for payload, runs in ("MQ==", 1), ("Mg==", 2):
+            self.setUp()
+            overdue = ("select count(*) from queen.log_timers "
+                       f"where queue = '{self.queue.name}' and deliver_at <= queen._clock()")
+            self.stop(self.deploy("schedule:old", "MQ=="))
+            worker = self.deploy("schedule:new", payload)
+            clock.advance_with_heartbeats(MINUTE)
+            eventually(lambda: broker.sql(overdue) == "0")
+            self.assertEqual(broker.pending(self.queue.name), 1)
+            self.stop(worker)
+            self.deploy("schedule:old", "MQ==")
+            eventually(lambda: broker.sql(overdue) == "0")
+            self.assertEqual(broker.pending(self.queue.name), runs)
+
     def test_a_removed_schedule_returns_once_the_workers_without_it_have_stopped(self) -> None:
         self.schedule("@yearly")
         clock.advance_with_heartbeats(RETENTION + 1)
