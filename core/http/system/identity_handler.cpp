@@ -1,6 +1,7 @@
 // What clients ask about the broker and about themselves. The broker has no users or logins, so it
 // reports only what the token says.
 #include "base/json/json.hpp"
+#include "broker/enqueue/staging.hpp"
 #include "http/routing/access.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"
@@ -80,7 +81,13 @@ Response get_capabilities(Call& call) {
     co_return json_reply(R"({"version":)" + json::quoted(call.services().version) + "}");
 }
 
+Response get_database(Call& call) {
+    QUEEN_TRY(const auto identity, broker::read_database_identity(call.engine().database));
+    co_return json_reply(R"({"identity":)" + json::quoted(identity) + "}");
+}
+
 constexpr Route kIdentityRoutes[] = {
+    {"GET", "/api/v1/database", Level::write_only, get_database},
     {"GET", "/api/v1/capabilities", Level::open, get_capabilities},
     {"GET", "/auth/me", Level::open, auth_me},
     {"GET", "/auth/login", Level::open, auth_login},

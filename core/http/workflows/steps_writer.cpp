@@ -197,6 +197,9 @@ std::string render_created_children(const broker::CreatedChildren& created) {
     out.begin_object().key("status").string(created.status);
     if (created.error) {
         out.key("error").string(*created.error);
+        if (created.error->starts_with("the job id ")) { // see sql/functions/workflows
+            out.key("code").string("job_id_in_use");
+        }
     } else if (created.status == "saved") {
         out.key("created").integer(created.created);
     }
