@@ -132,14 +132,16 @@ class Commands(Foreign):
         eventually(lambda: not any(Path("/proc", pid, "cwd").exists() for pid in pids))
         self.lines("warned", 2)
 
-    def test_status_0_after_sigterm_completes_only_a_cancelled_job(self) -> None:
+    def test_status_0_after_sigterm_completes_only_a_cancelled_job_with_a_result(self) -> None:
         worker = self.work("--exec", "sh", "--grace", "0", "--", "-c",
-                           "trap 'exit 0' TERM; echo >>ready; sleep 600 & wait")
-        self.push("cancelled")
-        self.push("j")
-        self.lines("ready", 2)
-        self.broker.call(f"jobs/{self.escaped_queue}/cancelled", method="DELETE")
-        self.ended("cancelled", "completed")
+                           "text=$(grep -o -m1 completed); trap 'echo $text; exit 0' TERM; "
+                           "echo >>ready; sleep 600 & wait")
+        for name in "cancelled", "completed", "j":
+            self.push(name)
+        self.lines("ready", 3)
+        for name in "cancelled", "completed":
+            self.broker.call(f"jobs/{self.escaped_queue}/{name}", method="DELETE")
+            self.ended(name, name)
         worker.terminate()
         self.assertEqual(worker.wait(), 0)
         job = self.broker.job(self.queue, "j")

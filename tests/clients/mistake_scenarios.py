@@ -127,6 +127,30 @@ class Generators(ModuleScenario):
         self.assertIn("step work has returned a coroutine", self.run_job("forgetting")["lastError"])
 
 
+class Declarations(ModuleScenario):
+    def test_a_consumer_of_a_wildcard_gets_a_warning(self):
+        self.work(python="""app.consumer(queue + ".*")(lambda job: None)""",
+                  typescript="app.consumer(`${queue}.*`, {}, () => null);")
+        self.wait_for_log("queue names have no wildcards")
+
+    def test_one_option_lets_a_queue_drop_its_dead_jobs_without_an_alarm(self):
+        self.work(python="""
+            app.queue(queue, dead_letter_queue=False)
+            app.task(queue=queue, name="doomed", retries=0, track=True)(lambda: 1 / 0)
+        """, typescript="""
+            app.queue(queue, { deadLetterQueue: false });
+            app.task('doomed', { queue, retries: 0, track: true },
+                     () => Promise.reject(new Error('no')));
+        """)
+        eventually(lambda: self.queue in [
+            each["name"] for each in self.broker.call("resources/queues")["queues"]])
+        self.enqueue("doomed", "doomed")
+        self.finished("doomed")
+        self.assertEqual(self.broker.dead_letters(self.queue), [])
+        conditions = self.broker.call(f"resources/queues/{self.escaped_queue}/conditions")
+        self.assertNotIn("dropped", str(conditions))
+
+
 class GeneratorsAsHooks(ModuleScenario):
     def test_a_worker_does_not_start_if_its_start_hook_has_not_run(self) -> None:
         worker = self.work(python="""

@@ -1,4 +1,5 @@
 """The liveness and readiness probes in each state of a worker."""
+from itertools import repeat
 from urllib.error import HTTPError
 from urllib.request import urlopen
 
@@ -81,6 +82,17 @@ class Probes(ModuleScenario):
 
     def test_so_is_a_worker_with_child_processes(self):
         self.check_life("--processes", 1)
+
+    def test_a_worker_whose_pops_are_rejected_is_not_ready(self):
+        proxy = self.proxy()
+        proxy.inject("pop", repeat((401, {}, {"error": "expired", "code": "unauthorized"})))
+        _, probe = self.start(via=proxy)
+        self.open("start")
+        self.wait_for_log("expired")
+        eventually(lambda: probe() == ALIVE)
+        proxy.inject("pop", [])
+        self.enqueue("waiting")
+        eventually(lambda: probe() == READY)
 
     def test_a_ready_path_needs_a_port(self):
         self.assertNotEqual(self.work("--ready-path", "/ready", **MODULE).wait(60), 0)

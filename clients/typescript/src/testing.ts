@@ -8,7 +8,7 @@ import { internalsOf, type Internals } from './client/internals.js';
 import type { Attempt } from './jobs/attempt.js';
 import type { Subscription } from './jobs/job.js';
 import type { Notice } from './jobs/notices.js';
-import { conflictOf, ONCE, type Message, type Receipt } from './protocol/message.js';
+import { conflictOf, ONCE, type Receipt } from './protocol/message.js';
 import { IMPLICIT_QUEUE, TASK_QUEUE } from './protocol/queues.js';
 import { toOperation } from './protocol/schedules.js';
 import type {
@@ -21,10 +21,11 @@ import type {
   RetryOptions,
   UnreadMessage,
 } from './protocol/status.js';
-import { MAX_WAIT_MS, type StepResponse } from './protocol/steps.js';
+import type { StepResponse } from './protocol/steps.js';
 import { CapturedDelivery, type DeliveryAccess } from './testing/delivery.js';
 import { CapturedEntities } from './testing/entities.js';
 import { CapturedGroups } from './testing/groups.js';
+import { checkDelay, checkItem, toItem } from './testing/items.js';
 import type { CapturedJob } from './testing/job.js';
 import { capturedSource } from './testing/output.js';
 import { CapturedQueue } from './testing/queue.js';
@@ -59,11 +60,6 @@ export function capture(app: App<boolean>, options: CaptureOptions = {}): Captur
   return new Capture(internals, eager);
 }
 
-function toItem({ json }: Message): Item {
-  const { deliverAt, ...item } = JSON.parse(json) as Item & { deliverAt?: string };
-  return deliverAt ? { ...item, delayMs: Math.max(Date.parse(deliverAt) - Date.now(), 1) } : item;
-}
-
 const CAPTURE: Table<CaptureOptions> = { eager: 'boolean' };
 
 const RUN: Table<RunOptions> = { throwOnFailure: 'boolean' };
@@ -91,8 +87,8 @@ class Capture {
   readonly #endings = new WeakMap<CapturedJob, { notice: CapturedJob; started?: true; compensates?: boolean }>();
   /** The jobs that have been cancelled. Their ids are free, even while they still run. */
   readonly #cancelled = new WeakSet<CapturedJob>();
-  /** The jobs that were enqueued with a delay. */
-  readonly #delayed = new WeakSet<CapturedJob>();
+  /** The jobs that were given a delay, with the `#time` at which it ends. */
+  readonly #dueTimes = new WeakMap<CapturedJob, number>();
   readonly #stops = new CapturedStops({
     stepsOf: (job) => this.#steps.get(job)!,
     parentOf: (job) => this.#parents.get(job),
@@ -151,8 +147,9 @@ class Capture {
 
   /**
    * Runs the waiting jobs and those that they enqueue, one at a time, through the schemas, middleware and retries.
-   * It skips delays, but a job that is postponed or given a delay meanwhile waits for the next call. So do the
-   * jobs that `Throttled` holds. It also runs the failure hooks. If a job meets a `CodeError`, it rejects with that.
+   * Delayed jobs follow the others, in the order of their times. A job that is postponed or given a delay meanwhile
+   * waits for the next call. So do the jobs that `Throttled` holds. It also runs the failure hooks. If a job meets a
+   * `CodeError`, it rejects with that.
    */
   async run(options: RunOptions = {}): Promise<void> {
     const { throwOnFailure = true } = checkOptions('run', options, RUN);
@@ -161,6 +158,7 @@ class Capture {
     const isDue = (job: CapturedJob) =>
       job.state === 'waiting' && !this.#isHeld(job) && (job.delayMs === 0 || earlier.has(job));
     const priorityOf = ({ queue, priority }: CapturedJob) => (priority && !this.#keepsOrder(queue) ? priority : 0);
+    const dueAt = (job: CapturedJob) => (job.delayMs && !this.#runs.has(job) ? this.#dueTimes.get(job)! : 0);
     this.#holds.clear();
     for (;;) {
       for (const notice of await this.#runHooks()) tried.add(notice);
@@ -168,7 +166,7 @@ class Capture {
       const waiting = this.enqueued.filter((job) => isDue(job) && !tried.has(job));
       if (waiting.length === 0) break;
       const newest = this.enqueued.at(-1);
-      for (const job of waiting.sort((a, b) => a.delayMs - b.delayMs || priorityOf(b) - priorityOf(a))) {
+      for (const job of waiting.sort((a, b) => dueAt(a) - dueAt(b) || priorityOf(b) - priorityOf(a))) {
         if (!isDue(job)) continue;
         tried.add(job);
         await this.#runOnce(job);
@@ -281,8 +279,7 @@ class Capture {
 
   async #store(eager: boolean, item: Item, task?: string, inTransaction = false): Promise<Receipt> {
     const { transactionId: id, jobId } = item;
-    if (item.delayMs! > MAX_WAIT_MS) throw new BrokerError('a delay is at most 90 days (status 400)', 400);
-    if (!/^[^\p{Cc}]+$/u.test(id)) throw new BrokerError('an id is empty or has control characters (status 400)', 400);
+    checkItem(item);
     const duplicate = this.#duplicated(item) !== undefined;
     const predecessor = jobId === undefined ? undefined : this.#find(item.queue, jobId);
     const job = duplicate ? undefined : this.#add(item, task, inTransaction);
@@ -302,7 +299,7 @@ class Capture {
       const isOpen = !isFinished(job) && !this.#cancelled.has(job);
       const holdsId = jobId !== undefined && job.jobId === jobId && (isOpen || transactionId.startsWith(ONCE));
       // A delayed job meets only the ids of other delayed jobs. Its own id meets the rest once it is due.
-      const isCompared = delayMs ? this.#delayed.has(job) : !this.#delayed.has(job) || this.#runs.has(job);
+      const isCompared = delayMs ? this.#dueTimes.has(job) : !this.#dueTimes.has(job) || this.#runs.has(job);
       return (
         job.queue === queue && (holdsId || (isCompared && job.id === transactionId && job.partition === partition))
       );
@@ -352,7 +349,7 @@ class Capture {
       attempts: 0,
       errors: [],
     };
-    if (delayMs > 0) this.#delayed.add(job);
+    if (delayMs > 0) this.#dueTimes.set(job, this.#time + delayMs);
     this.#groups.add(job);
     const isOrdered = () => this.#settingsOf(queue).ordering !== 'none';
     const create = (items: Item[]) => this.#addChildren(job, items);
@@ -431,11 +428,12 @@ class Capture {
   }
 
   #reschedule(job: CapturedJob, { deliverAt, delayMs = Math.max(Date.parse(deliverAt!) - Date.now(), 0) }: DueTime) {
-    if (delayMs > MAX_WAIT_MS) throw new BrokerError('a delay is at most 90 days (status 400)', 400);
+    checkDelay(delayMs);
     const isDue = job.delayMs === 0 && !this.#attempts.has(job);
     if (job.state === 'scheduled') throw new BrokerError('the job is suspended', 409);
     if (job.state !== 'waiting' || (isDue && delayMs > 0)) throw new BrokerError(`the job is ${job.state}`, 409);
     Object.assign(job, { delayMs });
+    if (delayMs > 0) this.#dueTimes.set(job, this.#time + delayMs);
   }
 
   /** Waiting for a job's result runs the job, because nothing else would. */
@@ -583,7 +581,6 @@ class Capture {
       causes: this.#causes,
       holds: this.#holds,
       settings: this.#settingsOf(queue),
-      keepsOrder: this.#keepsOrder(queue),
       followers: (job) => this.enqueued.slice(this.enqueued.indexOf(job) + 1).filter(mayJoin),
       add: (item) => this.#add(item),
       recordNotice: (...ending) => this.#recordNotice(...ending),

@@ -20,19 +20,21 @@ class Bulk(WorkerCase):
         self.create_queue()
         task = self.task()
         for bad, kind in [({"n": float("nan")}, ValueError), ({"m": 1}, TypeError),
-                          ({"n": {7: 20}}, TypeError), ({"n": 1, "shop": ""}, ValueError)]:
+                          ({"n": {7: 20}}, TypeError), ({"n": 1, "shop": ""}, ValueError),
+                          ({"n": 1, "shop": "p" * 300}, BrokerError)]:
             with self.subTest(bad), self.assertRaisesRegex(kind, r"^jobs\[2\] is invalid"):
                 task.enqueue_many(iter([*steps(range(2)), bad, {"n": 3}]))
         task.enqueue(0)  # it follows any job that was sent
         self.assertEqual(self.broker.depth(self.queue), (1, 0))
 
     def test_the_error_of_a_rejected_job_says_which_are_stored(self) -> None:
+        delayed = self.task().options(delay=600)  # such a job may have only 1 MiB
         with self.assertRaisesRegex(PartialEnqueueError, r"2 of 3 .* jobs\[1\]") as raised:
-            self.task().enqueue_many([{"n": 0}, {"n": 1, "shop": "p" * 300}, {"n": 2}])
+            delayed.enqueue_many([{"n": 0}, {"n": "x" * 2**21}, {"n": 2}])
         self.assertIsInstance(raised.exception.failed[1], BrokerError)
-        self.assertEqual({n: each.id for n, each in raised.exception.stored.items()},
-                         {each["data"]["args"]["n"]: each["transactionId"]
-                          for each in self.broker.take(self.queue)})
+        self.assertEqual(list(raised.exception.stored), [0, 2])
+        self.assertCountEqual([each.id for each in raised.exception.stored.values()],
+                              [each["txn"] for each in self.broker.timers(self.queue)])
 
     def test_an_outage_ends_the_call_at_its_first_timeout(self) -> None:
         proxy = self.proxy()

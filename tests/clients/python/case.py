@@ -4,7 +4,9 @@ import os
 import subprocess
 import sys
 import tempfile
+import uuid
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 
 from harness.forking import ForkedPython
@@ -66,6 +68,16 @@ class WorkerCase(Scenario):
 
     def open(self, gate):
         (self.folder / gate).touch()
+
+    def unread_database(self):
+        """Returns the parameters of a database that has the SQL interface, and no broker."""
+        name = f"copy_{uuid.uuid4().hex}"
+        self.broker.sql(f"create database {name}")
+        parameters = {**self.broker.database, "dbname": name}
+        with import_module("psycopg").connect(**parameters) as db:
+            db.execute("create schema queen; create function queen.enqueue_batch(jsonb) "
+                       "returns void language sql as ''")
+        return parameters
 
     def errors(self):
         return [each["errorMessage"] for each in self.broker.dead_letters(self.queue)]

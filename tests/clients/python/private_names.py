@@ -10,6 +10,7 @@ from unittest import mock, skipUnless
 from harness.output import OutputScenario
 from queen_broker.base import asyncio_internals
 from queen_broker.base.private_names import warn_of_change
+from queen_broker.jobs import current
 from queen_broker.worker.run.executor_calls import ExecutorCalls
 
 WARNING = "is missing or has changed"
@@ -168,6 +169,10 @@ class Attributes(unittest.TestCase):
         with self.assertNoLogs("queen_broker"):
             thread = self.loop.run_until_complete(find_thread())
         self.assertIs(thread.result(), True)
+
+    def test_a_thread_that_hides_its_context_keeps_its_job(self):
+        with mock.patch("threading.current_thread", lambda: mock.Mock(spec=["name"])):
+            self.check("_context", False, current._is_in_first_context)
 
     def test_a_loop_that_cannot_be_patched_still_runs_its_calls(self):
         loop = type("Loop", (), {"__slots__": (), "run_in_executor": lambda *_: "result"})()

@@ -12,7 +12,7 @@ from typing import Any
 import botocore.exceptions
 import requests
 
-from queen_broker import App, JobFailedError, JobHandle, StepOverrunError, current_job
+from queen_broker import App, CodeError, JobFailedError, JobHandle, StepOverrunError, current_job
 from queen_broker.testing import capture
 
 files: set[str] = set()
@@ -30,6 +30,14 @@ class Upload:
 @dataclass
 class Order:
     id: uuid.UUID = field(default_factory=uuid.uuid4)
+
+
+@dataclass
+class Draw:
+    number: int
+
+    def __post_init__(self) -> None:
+        self.number = uuid.uuid4().int
 
 
 class StepValues(unittest.TestCase):
@@ -162,14 +170,14 @@ class StepValues(unittest.TestCase):
             current_job().sleep("pause", 1)
 
         files.add("private.csv")
-        with self.assertRaisesRegex(JobFailedError, "FileNotFoundError.*into a step") as raised:
+        with self.assertRaisesRegex(CodeError, "FileNotFoundError.*into a step") as raised:
             self.result(flow, Upload("private.csv"))
         self.assertNotIn("private.csv", str(raised.exception))
 
     def test_arguments_that_convert_differently_each_time_log_a_warning(self) -> None:
-        def flow(fixed: Order, random: Order) -> None:
+        def flow(generated: Order, random: Draw) -> None:
             current_job().sleep("pause", 1)
 
         with self.assertLogs("queen_broker", "WARNING") as logs:
-            self.result(flow, Order(), {})
+            self.result(flow, {}, {"number": 1})
         self.assertIn("convert differently each time (random)", logs.output[-1])

@@ -61,6 +61,17 @@ class Connections(Transactions):
         with psycopg.connect(**self.broker.database) as db:
             self.check(lambda sql, params: db.execute(sql, params).fetchone(), db)
 
+    def test_arguments_keep_their_order_and_their_numbers(self):
+        sent = {"zebra": 1e22, "a": 1.0}
+        with psycopg.connect(**self.broker.database) as db:
+            self.task.options(connection=db).enqueue(sent)
+        self.assertEqual(repr(self.stored()), repr([sent]))
+
+    def test_a_database_that_the_broker_does_not_use_is_rejected(self):
+        with psycopg.connect(**self.unread_database()) as db:
+            self.assertRaisesRegex(QueenError, "not that of the App's broker",
+                                   self.task.options(connection=db).enqueue, 1)
+
     def test_the_cursor_of_a_running_loop_keeps_its_rows(self):
         with psycopg.connect(**self.broker.database) as db, db.cursor() as cursor:
             for (n,), _ in zip(cursor.execute("SELECT generate_series(1, 3)"), range(9)):

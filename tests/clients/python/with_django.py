@@ -21,7 +21,7 @@ class Django(WorkerCase):
 
     def run_django(self, *arguments, **settings):
         return self.run_program("-m", *arguments, env={"DJANGO_SETTINGS_MODULE": "blog.settings"},
-                                database=self.broker.database, **settings)
+                                **{"database": self.broker.database, **settings})
 
     def test_every_job_gets_a_working_connection(self):
         self.run_django("queen_broker", "worker", "blog.tasks:app", "--concurrency", 1)
@@ -37,6 +37,16 @@ class Django(WorkerCase):
 
     def test_a_job_is_otherwise_sent_after_the_commit(self):
         self.check_transactions(deferred=1, queen={"SHARED_DATABASE": False})
+
+    def test_a_job_is_sent_although_an_earlier_callback_raises(self) -> None:
+        script = self.run_django("blog.scripts", "commit_behind_a_failing_callback",
+                                 queen={"SHARED_DATABASE": False})
+        self.events.wait("raised")
+        self.assertEqual((script.wait(60), self.broker.depth(self.queue)), (0, (1, 0)))
+
+    def test_a_job_is_not_staged_in_a_database_that_the_broker_does_not_use(self) -> None:
+        script = self.run_django("blog.scripts", "commit_one", database=self.unread_database())
+        self.assertEqual((script.wait(60), self.broker.depth(self.queue)), (0, (1, 0)))
 
     def test_only_a_test_runner_keeps_calls_from_the_broker(self) -> None:
         self.assertEqual(self.run_django("blog.scripts", "before_and_during_tests").wait(60), 0)

@@ -37,6 +37,15 @@ function caught(options, read) {
 }
 
 export default function () {
+  it('restores the numbers of a step that are not finite', async () => {
+    const { result } = await run({}, async (_, job) => {
+      const { limits } = await job.step('limits', () => ({ limits: [Infinity, null, -Infinity, NaN] }));
+      await job.sleep('pause', 1000);
+      return limits.map(String);
+    });
+    assert.deepEqual(result, ['Infinity', 'null', '-Infinity', 'NaN']);
+  });
+
   it('does not complete if a step that it has never awaited fails', async () => {
     const job = await run({}, (_, job) => void job.step('pay', () => Promise.reject(new Error('declined'))));
     assert.equal(job.state, 'dead');
@@ -171,16 +180,16 @@ export default function () {
       isDue = true;
       return job.sleep('pause', 1000);
     };
-    assert.match((await run({ schema }, handler, { at: 'noon' })).errors[0], /args\.at.*job wakes.*into a step/);
+    await assert.rejects(run({ schema }, handler, { at: 'noon' }), /CodeError.*args\.at.*job wakes.*into a step/);
   });
 
   it('warns of arguments that convert differently each time', async () => {
     const schema = z.object({
-      id: z.string().default(randomUUID),
+      id: z.string().transform(() => randomUUID()),
       at: z.number().default(Date.now),
       day: z.coerce.date(),
     });
-    const { warnings } = await run({ schema }, (_, job) => job.sleep('pause', 1000), { day: '2030-01-02' });
-    assert.match(warnings.join(), /convert differently each time \(id, at\)/);
+    const { warnings } = await run({ schema }, (_, job) => job.sleep('pause', 1000), { id: '', day: '2030-01-02' });
+    assert.match(warnings.join(), /convert differently each time \(id\)/);
   });
 }

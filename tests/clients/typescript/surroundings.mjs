@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import pg from 'pg';
 import { App } from 'queen-broker';
 import { eventually } from '../../support/eventually.mjs';
@@ -27,8 +28,8 @@ export async function secureBroker(t, { path }, config = '') {
   return secondBroker(t, `tls: {certificate: 'file:${path}/crt', key: 'file:${path}/key'}\n${config}`);
 }
 
-async function openDatabase(t) {
-  const client = new pg.Client(broker.database);
+async function openDatabase(t, name = 'queen') {
+  const client = new pg.Client(broker.database.replace('/queen?', `/${name}?`));
   await client.connect();
   t.after(() => client.end());
   return client;
@@ -234,6 +235,34 @@ export default function () {
     const options = { tenant: randomUUID(), token: token({ role: 'read-write', queen_tenant: randomUUID() }) };
     const app = createApp(t, options, (await secondBroker(t, AUTH)).url);
     await assert.rejects(app.push('queue', 1, { connection: await openDatabase(t) }), /its requests act as tenant/);
+  });
+
+  it('keeps the order of the keys of a payload in a transaction', async (t) => {
+    const queue = await broker.queue();
+    await createApp(t).push(queue, { zebra: 1, a: 2 }, { connection: await openDatabase(t) });
+    assert.deepEqual(Object.keys((await broker.take(queue))[0].data), ['zebra', 'a']);
+  });
+
+  it('rejects a transaction in a database that the broker does not use', async (t) => {
+    await (await openDatabase(t)).query('CREATE DATABASE staging_copy');
+    const connection = await openDatabase(t, 'staging_copy');
+    await connection.query(
+      "CREATE SCHEMA queen; CREATE FUNCTION queen.enqueue_batch(jsonb) RETURNS void LANGUAGE sql AS ''",
+    );
+    await assert.rejects(createApp(t).push('queue', 1, { connection }), /not that of the (app|App)'s broker/);
+  });
+
+  it('pops with the certificates that the main thread trusts', async (t) => {
+    const folder = createFolder(t);
+    const { url } = await secureBroker(t, folder);
+    const trusted = getCACertificates('default');
+    setDefaultCACertificates([...trusted, readFileSync(`${folder.path}/crt`, 'utf8')]);
+    t.after(() => setDefaultCACertificates(trusted));
+    const app = createApp(t, {}, url);
+    const task = app.task('one', { queue: await broker.queue(), track: true }, () => 1);
+    const worker = app.serve();
+    assert.equal(await (await task.enqueue({})).result(), 1);
+    await worker.stop();
   });
 
   it('rejects a pool, an unknown connection and a NUL, and leaves the transaction usable', async (t) => {

@@ -9,6 +9,28 @@ import { broker, createApp, createProxy } from './support.mjs';
 const fail = () => Promise.reject(new Error('no luck'));
 
 export default function () {
+  it('gives a child raw JSON as an enqueue does', async (t) => {
+    const [app, queue] = [createApp(t), await broker.queue()];
+    const child = app.task('child', { queue, track: true }, ({ id }) => id);
+    const args = { id: JSON.rawJSON('1234567890123456789') };
+    const parent = app.workflow('parent', { queue }, (_, job) => job.invoke('child', child.call(args)));
+    app.serve();
+    for (const handle of [await child.enqueue(args), await parent.enqueue({})]) {
+      assert.equal(await handle.result(), '1234567890123456789');
+    }
+  });
+
+  it('takes the times and durations of Temporal', async (t) => {
+    const { Duration, Instant } = globalThis.Temporal;
+    const task = createApp(t).task('later', { queue: await broker.queue(), track: true });
+    const instant = Instant.fromEpochMilliseconds(Date.now() + 7_200_000);
+    const dueAt = async (options) => new Date((await (await task.enqueue({}, options)).status()).runAt).getTime();
+    for (const at of [instant, instant.toZonedDateTimeISO('Europe/Rome')]) {
+      assert.ok(Math.abs((await dueAt({ at })) - instant.epochMilliseconds) < 3_600_000);
+    }
+    assert.ok((await dueAt({ delayMs: Duration.from({ hours: 3 }) })) > instant.epochMilliseconds);
+  });
+
   it('takes an empty partition for the default one', async (t) => {
     const app = createApp(t);
     const task = app.task('one', { queue: await broker.queue(), track: true }, () => 1);

@@ -2,10 +2,11 @@
 from .app import App, TaskDefaults
 from .client.admin import Group, Queue
 from .client.groups import DeadLetter, GroupCounts
-from .client.handle import ChildCounts, JobHandle, JobState, JobStatus, UnreadMessage
+from .client.handle import JobHandle
 from .client.output import LogLine, OutputEntry
 from .client.queue_state import FoundJob, ListedJob, QueueCounts, Removal, WorkerInfo
 from .client.schedules import Schedules, StoredSchedule
+from .client.status import ChildCounts, JobState, JobStatus, UnreadMessage
 from .client.task import Task
 from .errors import (
     ArgumentError,

@@ -20,7 +20,8 @@ from .jobs.batch import Batch
 from .jobs.job import DEFAULT_TIMEOUT, Errors, Handler, Job
 from .jobs.middleware import to_hook
 from .jobs.notices import FailureHook
-from .jobs.registry import Registry, Subscription
+from .jobs.registry import Move, Registry, Subscription
+from .jobs.unawaited import watched
 from .jobs.waking import Arguments
 from .protocol.brokers import Brokers, Tls, Token
 from .protocol.limits import Limit, check_weights, to_options
@@ -89,6 +90,7 @@ class _Parts:
         """`queues[name]` returns a Queue, and declares nothing."""
 
 
+@watched
 @checked
 @checked_constructor
 class App(_Parts):
@@ -269,12 +271,13 @@ class App(_Parts):
 
             def enqueued(queue: str, receipt: Receipt) -> Receipt | JobHandle[Any]:
                 if track and receipt.job_id:
-                    return self._handle(queue, receipt.job_id, receipt, signature.result, names)
+                    return self._handle(receipt._former_queue or queue, receipt.job_id, receipt,
+                                        signature.result, names)
                 return receipt
 
             arguments = Arguments(signature, is_workflow)
             handler = Handler(
-                _with_batch(function) if batch else lambda job: function(**arguments.of(job)),
+                _with_batch(function) if batch else lambda job: arguments.pass_to(function, job),
                 inspect.iscoroutinefunction(function), limit("timeout", timeout), task_name, track,
                 retries, backoff, None if expires is None else limit("expires", expires),
                 is_workflow=is_workflow, decode=signature.arguments, retry_on=retried,
@@ -288,7 +291,7 @@ class App(_Parts):
             for each in dict.fromkeys([*queues, *(() if remote else former_queues)]):
                 self._registry.add_task(each, names, handler, remote)
                 self._registry.queue(each).keyed |= key is not None and each in queues
-            self._registry.moves += [(task_name, former, target) for target in queues
+            self._registry.moves += [Move(names, former, target) for target in queues
                                      for former in former_queues if former not in queues]
             return task
 
@@ -316,6 +319,8 @@ class App(_Parts):
         if concurrency is not None and concurrency < 1:
             raise ValueError(f"concurrency must be positive, not {concurrency}")
         given = to_queue_options(name, options)
+        if given.get("deadLetterQueue") is False:  # the broker needs all three
+            given = {"dlqAfterMaxRetries": False, "lossExpected": True} | given
         limits = to_options(limit, limit_per_key)
         if both := given.keys() & limits.keys():
             raise ValueError(f"queue {name} has {min(both)} both as an option and in a Limit")
@@ -352,6 +357,9 @@ class App(_Parts):
         batch: The handler takes a list of jobs.
         """
         position = to_subscription(group, start)
+        if {"*", "#"} & set(queue.split(".")) or queue.endswith("*"):
+            self._warnings.warn(f"queue names have no wildcards, so the consumer of {queue} gets "
+                                "only the messages of a queue with exactly that name")
 
         def declare(function: Callable[[Any], object]) -> Callable[[Any], object]:
             handler = Handler(

@@ -14,13 +14,15 @@ const CLOCK = String.raw`\d\d?:\d\d(:[\d.]+)?( [ap]m)?( ?(z|utc?|gmt|[ecmp][sd]t
 const DAY = String.raw`\d{4}[-/]\d\d[-/]\d\d|(\d\d?[ -]${MONTH}|${MONTH} +\d\d?,?( ${CLOCK})?)[ -](\d\d){1,2}`;
 const WHOLE_DATE = new RegExp(String.raw`^(${WEEKDAY})?(${DAY})([t ]${CLOCK}( \([^)]*\))?)?$`, 'i');
 
-/** A number in the option's own unit, or text such as `30s` and `5m`. */
-export type Duration = number | `${number}${keyof typeof UNIT_MS}`;
-/** Text is in ISO 8601, with a time zone. */
-export type Time = Date | string;
+/** A number in the option's own unit, text such as `30s` and `5m`, or a `Temporal.Duration`. */
+export type Duration = number | `${number}${keyof typeof UNIT_MS}` | { total(unit: 'milliseconds'): number };
+/** Text is in ISO 8601, with a time zone. The last is a `Temporal.Instant` or `Temporal.ZonedDateTime`. */
+export type Time = Date | string | { readonly epochMilliseconds: number };
 
-/** Returns milliseconds, or `undefined` unless the value is text with a unit. */
+/** Returns milliseconds, or `undefined` unless the value is text with a unit or a `Temporal.Duration`. */
 export function parseDuration(value: unknown): number | undefined {
+  const duration = value as Partial<Extract<Duration, object>> | null | undefined;
+  if (typeof duration?.total === 'function') return duration.total('milliseconds');
   const match = typeof value === 'string' && DURATION.exec(value);
   return match ? Math.round(Number(match[1]) * UNIT_MS[match[2] as keyof typeof UNIT_MS]) : undefined;
 }
@@ -36,13 +38,17 @@ function hasDay(isoTime: string): boolean {
 
 /** Returns milliseconds since the epoch. */
 export function toTime(name: string, time: Time): number {
-  const ms = typeof time === 'string' ? ISO_TIME.test(time) && hasDay(time) && Date.parse(time) : time?.getTime?.();
-  if (ms !== false && Number.isFinite(ms)) return ms;
+  const instant = time as Partial<Date & { epochMilliseconds: number }> | undefined;
+  const ms =
+    typeof time === 'string'
+      ? ISO_TIME.test(time) && hasDay(time) && Date.parse(time)
+      : (instant?.epochMilliseconds ?? instant?.getTime?.());
+  if (typeof ms === 'number' && Number.isFinite(ms)) return ms;
   throw new TypeError(`${name} must be a valid Date, or ISO text with a time zone`);
 }
 
 /** Returns milliseconds since the epoch, or `NaN` unless the whole text is a date. */
-function parseDate(time: Time): number {
+function parseDate(time: string | Date): number {
   if (typeof time !== 'string') return new Date(time).getTime();
   const text = time.trim();
   if (!WHOLE_DATE.test(text)) return NaN;

@@ -45,3 +45,20 @@ export class RawJson {
     return JSON.parse(this.text);
   }
 }
+
+/** TypeScript does not declare these yet. */
+const EXACT = JSON as unknown as {
+  isRawJSON(value: unknown): boolean;
+  rawJSON(text: string): unknown;
+  parse(text: string, reviver: (key: string, value: unknown, context: { source?: string }) => unknown): unknown;
+};
+
+/** Whether `JSON.rawJSON` has made the value. */
+export function isRawJson(value: unknown): boolean {
+  return EXACT.isRawJSON(value);
+}
+
+/** Parses JSON so that `JSON.stringify` writes each number as it was. */
+export function parseVerbatim(text: string): unknown {
+  return EXACT.parse(text, (_, value, { source }) => (typeof value === 'number' ? EXACT.rawJSON(source!) : value));
+}

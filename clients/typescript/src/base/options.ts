@@ -139,7 +139,7 @@ export function toMs(subject: string, duration: Duration): number {
 
 function convert(subject: string, value: unknown, kind: Kind): unknown {
   if (typeof kind === 'object' && typeof value === 'object') return checkOptions(subject, value!, kind);
-  if (typeof value === 'string' && (kind === 'ms' || kind === 'seconds')) {
+  if (typeof value !== 'number' && (kind === 'ms' || kind === 'seconds')) {
     const ms = parseDuration(value);
     if (ms !== undefined) return kind === 'ms' ? ms : Math.ceil(ms / 1000);
     if (isNumericText(value)) throw new TypeError(`${subject} is text without a unit; pass a number, ${DURATION}`);

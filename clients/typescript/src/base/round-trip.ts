@@ -1,6 +1,7 @@
 // Rejects the values that their reader would not receive as they were sent. A value that JSON cannot hold at all, such
 // as a bigint, passes, and `JSON.stringify` rejects it.
 import { BrokerError } from './errors.js';
+import { isRawJson } from './exact-json.js';
 import { isRecord } from './options.js';
 
 /** The broker's limit. */
@@ -49,6 +50,7 @@ export function checkRestored(task: string, given: object, input: unknown, outpu
 /** Copies the arrays and plain objects of a value, so that later changes do not reach it. The checks see the same. */
 export function snapshot<Value>(value: Value, copies = new Map<unknown, unknown>()): Value {
   if (typeof value !== 'object' || value === null) return value;
+  if (isRawJson(value)) return value;
   if (copies.has(value)) return copies.get(value) as Value;
   const isArray = Array.isArray(value);
   if (!isArray && (convertsItself(value) || hasMethods(value) || !isRecord(value))) return value;

@@ -88,12 +88,21 @@ const RESCHEDULE: Table<RescheduleOptions> = { delayMs: 'ms', at: 'other' };
 
 const SEND: Table<SendOptions> = { id: 'string', start: 'object' };
 
+/** What the enqueue of a task knows of its job. */
+interface Origin {
+  readonly receipt?: Receipt;
+  readonly names?: readonly string[];
+  readonly key?: string;
+  readonly debounceKey?: string;
+}
+
 /** A tracked job. Its methods throw a `JobNotFoundError` if the broker does not know the job. */
 export class JobHandle<Result = unknown> {
   static {
     limitArguments(this.prototype, { cancel: 0, retry: 1, reschedule: 1, signal: 2, send: 3 });
   }
 
+  readonly queue: string;
   /** Whether the job existed already, possibly from a resend. */
   readonly duplicate: boolean;
   readonly #producer: Producer;
@@ -103,29 +112,34 @@ export class JobHandle<Result = unknown> {
   readonly #names?: readonly string[];
   /** The job's partition, if a job of another one may take its id by accident. */
   readonly #key?: string;
+  /** The job's queue. It differs from `queue` once a handle of `App.job` has found its job in a former queue. */
+  #place: string;
+  /** A debounced call, while the job under its id may be that of an earlier call. `earlier` is that job's message id. */
+  #call?: { readonly id: string; readonly timerKey: string; earlier?: string | null };
   /** When to warn of a deadlock. A loop with short timeouts counts as one wait. */
   #warnsAt?: number;
 
   /** @internal */
   constructor(
     producer: Producer,
-    readonly queue: string,
+    queue: string,
     readonly jobId: string,
-    receipt?: Receipt,
-    names?: readonly string[],
-    key?: string,
+    { receipt, names, key, debounceKey }: Origin = {},
   ) {
     checkJobId(jobId);
+    this.queue = this.#place = queue;
     this.duplicate = receipt?.duplicate ?? false;
     this.#producer = producer;
     this.#names = names;
     this.#key = key;
     if (receipt?.stagedAt) this.#staged = receipt;
+    if (debounceKey !== undefined) this.#call = { id: receipt!.id, timerKey: `debounce:${debounceKey}` };
   }
 
   /** The state is `staged` until the job has reached its queue. With `withArgs`, the status has the job's arguments. */
   async status(options: StatusOptions = {}): Promise<JobStatus<Result>> {
     const { withArgs } = checkOptions('status', options, STATUS);
+    await this.#followMove();
     return this.#request('read', { ...this.#producer.requestOptions(), withArgs });
   }
 
@@ -139,7 +153,7 @@ export class JobHandle<Result = unknown> {
     if (limited) checkRange('timeoutMs', timeoutMs, 0, MAX_TIMER_MS - LAST_RESPONSE_MS);
     const job = currentJob.getStore();
     const caller = job?.hasEnded ? undefined : job;
-    this.#warnsAt = caller?.queue === this.queue ? (this.#warnsAt ?? now() + START_MS) : Infinity;
+    this.#warnsAt = caller?.queue === this.#place ? (this.#warnsAt ?? now() + START_MS) : Infinity;
     return this.#abortable([signal, caller?.waitsEnd], (wait) => {
       const giveUp = () =>
         wait.abort(new WaitTimeoutError(`no broker reported the state of ${this.toString()} in time`));
@@ -153,10 +167,10 @@ export class JobHandle<Result = unknown> {
     const { after = 0, signal } = checkOptions('output', options, OUTPUT);
     checkInteger('after', after, 0, Number.MAX_SAFE_INTEGER);
     const { output } = this.#producer;
-    const position = { queue: this.queue, jobId: this.jobId, after };
-    await this.#abortable([signal], async ({ signal }) => {
-      await this.#untilQueued(Infinity, { signal });
-      if (!(await output.open(position, signal))) this.#notFound();
+    const position = await this.#abortable([signal], async ({ signal }) => {
+      await this.#reachJob(Infinity, { signal });
+      const start = { queue: this.#place, jobId: this.jobId, after };
+      return (await output.open(start, signal)) ? start : this.#notFound();
     });
     for (;;) {
       const { entries, ended } = await this.#abortable([signal], (wait) => output.next(position, wait.signal));
@@ -169,8 +183,8 @@ export class JobHandle<Result = unknown> {
   /** Returns the lines that workers with `storeLogs` have stored, oldest first. */
   async logs(): Promise<LogLine[]> {
     const options = this.#producer.requestOptions();
-    await this.#untilQueued(options.deadline, options);
-    return ((await this.#producer.output.lines(this.queue, this.jobId)) ?? this.#notFound()).map(toLine);
+    await this.#reachJob(options.deadline, options);
+    return ((await this.#producer.output.lines(this.#place, this.jobId)) ?? this.#notFound()).map(toLine);
   }
 
   /**
@@ -220,27 +234,30 @@ export class JobHandle<Result = unknown> {
    */
   async send(topic: string, value?: unknown, options: SendOptions = {}): Promise<boolean> {
     const { id = randomUUID(), start } = checkOptions('send', options, SEND);
-    if (options.id == null) await requireStep('send a message without an id');
+    const rejection = options.id == null && requireStep('send a message without an id');
+    if (rejection) return rejection;
     checkName('a topic', topic);
     checkName('the id of a message', id);
     requireUnchanged(`a message of the topic ${topic}`, value);
     const members = `"id":${JSON.stringify(id)},"value":${toStored(value)}`;
     if (start == null) return this.#post('messages', topic, `{${members}}`);
     if (typeof start.encode !== 'function') throw new TypeError('start must be a task.call(…)');
-    return this.#post('start', topic, `{${members},"start":${toStart(await start.encode(), this.queue, this.jobId)}}`);
+    const body = start.encode().then((call) => `{${members},"start":${toStart(call, this.queue, this.jobId)}}`);
+    body.catch(() => undefined); // it is awaited only in its turn
+    return this.#post('start', topic, body);
   }
 
   /** Returns the messages that the job has not received, oldest first. */
   async unread(): Promise<UnreadMessage[]> {
     const options = this.#producer.requestOptions();
-    await this.#untilQueued(options.deadline, options);
-    const listing = (await this.#producer.steps(this.queue, this.jobId)) ?? this.#notFound();
+    await this.#reachJob(options.deadline, options);
+    const listing = (await this.#producer.steps(this.#place, this.jobId)) ?? this.#notFound();
     return listing.messages!.map(({ id, topic, value }) => ({ id, topic, value }));
   }
 
   /** Names the job and its queue. */
   toString(): string {
-    return `job ${this.jobId} of queue ${this.queue}`;
+    return `job ${this.jobId} of queue ${this.#place}`;
   }
 
   #notFound(): never {
@@ -264,26 +281,37 @@ export class JobHandle<Result = unknown> {
     }
   }
 
-  async #post(...post: JobPost): Promise<boolean> {
+  #post(route: JobPost[0], name: string, body: string | Promise<string>): Promise<boolean> {
     const options = this.#producer.requestOptions();
-    await this.#untilQueued(options.deadline, options);
-    return (await this.#producer.post(this.queue, this.jobId, post, options)) ?? this.#notFound();
+    return this.#producer.inTurn(this.queue, this.jobId, async () => {
+      const post: JobPost = [route, name, await body];
+      if (route === 'start') this.#place = this.queue; // once a moved job has finished, the next starts at home
+      await this.#reachJob(options.deadline, options);
+      return (await this.#producer.post(this.#place, this.jobId, post, options)) ?? this.#notFound();
+    });
   }
 
   async #change(action: JobAction, details?: JobRequest): Promise<JobStatus<Result>> {
     const options = this.#producer.requestOptions();
-    await this.#untilQueued(options.deadline, options);
-    if (this.#names) await this.#request('read', options); // this throws before the job of another task is changed
+    await this.#reachJob(options.deadline, options);
     return this.#request(action, { ...options, ...details });
   }
 
   async #waitForResult(until: number, signal: AbortSignal): Promise<Result> {
     await this.#untilQueued(until, { signal });
-    for (;;) {
+    for (let pauseMs = FIRST_PAUSE_MS; ;) {
       const waitMs = Math.ceil(Math.max(Math.min(until - now(), this.#warnsAt! - now(), MAX_WAIT_MS), 0));
       const { state, held, result, lastError } = await this.#request('read', { waitMs, signal });
+      const hasEnded = state === 'dead' || (state === 'cancelled' && !held) || state === 'removed';
+      if (this.#call && (hasEnded || state === 'completed')) {
+        // A timer that is gone may just have fired, so the job is read again in any case.
+        if (!(await this.#hasTimer(this.#call.timerKey))) this.#call = undefined;
+        else if (now() >= until) throw new WaitTimeoutError(`${this.toString()} is still scheduled`);
+        else await pause(Math.min((pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)), until - now()), signal);
+        continue;
+      }
       if (state === 'completed') return readResult(this.jobId, result) as Result;
-      if (state === 'dead' || (state === 'cancelled' && !held) || state === 'removed') {
+      if (hasEnded) {
         throw new JobFailedError(
           `${this.toString()} is ${state}${lastError ? `; last error: ${lastError}` : ''}`,
           state,
@@ -303,8 +331,27 @@ export class JobHandle<Result = unknown> {
     );
   }
 
+  async #hasTimer(key: string): Promise<boolean> {
+    const path = `timers/${encodeURIComponent(this.#place)}/${encodeURIComponent(key)}`;
+    return (await this.#producer.timers<{ found: boolean }>(path, 'found')).found;
+  }
+
+  /** A handle that only follows an id also looks in the queues that its queue's tasks have left. */
+  async #followMove(): Promise<void> {
+    if (this.#names || this.#place !== this.queue) return;
+    this.#place = (await this.#producer.formerQueue({ queue: this.queue, jobId: this.jobId })) ?? this.queue;
+  }
+
+  /** Throws before a request would reach a job of another task or key. The request itself reports an unknown job. */
+  async #reachJob(until: number, options: RequestOptions): Promise<void> {
+    await this.#untilQueued(until, options);
+    const job = this.#names && (await this.#producer.job(this.#place, this.jobId, 'read', options));
+    if (job) this.#checkOwner(job);
+  }
+
   /** Polls, because a broker cannot wait for a job that it does not know. */
   async #untilQueued(until: number, options: RequestOptions): Promise<void> {
+    await this.#followMove();
     let ms = FIRST_PAUSE_MS;
     while (this.#staged && (await this.#request('read', options)).state === 'staged') {
       if (now() >= until) throw new WaitTimeoutError(`${this.toString()} is still staged`);
@@ -315,12 +362,23 @@ export class JobHandle<Result = unknown> {
 
   async #request(action: JobAction, options: JobRequest): Promise<JobStatus<Result>> {
     const staged = this.#staged;
-    const job = (await this.#producer.job(this.queue, this.jobId, action, options)) as JobReport<Result> | undefined;
+    const job = (await this.#producer.job(this.#place, this.jobId, action, options)) as JobReport<Result> | undefined;
     if (!job) return staged ? STAGED : this.#notFound();
     const status = toStatus(job);
     const { finishedAt } = status;
     // Until a staged job arrives, the broker reports the finished job that had its id before.
     if (staged && job.transactionId !== staged.id && finishedAt && +finishedAt < staged.stagedAt!) return STAGED;
+    this.#checkOwner(job);
+    this.#staged = undefined;
+    // Any job but the first one seen has started after the call.
+    const call = this.#call;
+    if (call && (job.transactionId === call.id || job.transactionId !== (call.earlier ??= job.transactionId))) {
+      this.#call = undefined;
+    }
+    return isEnvelope(job.data) ? { ...status, args: job.data.args } : status;
+  }
+
+  #checkOwner(job: JobReport): void {
     if (isOtherTask(job.taskName, this.#names)) {
       throw new JobNotFoundError(
         `${this.toString()} is now a job of task ${job.taskName}, and not of ${this.#names![0]}; put the task's name in the job id`,
@@ -331,7 +389,5 @@ export class JobHandle<Result = unknown> {
         `${this.toString()} is now a job of the key ${job.partition}, and not of ${this.#key}; put the key in the id`,
       );
     }
-    this.#staged = undefined;
-    return isEnvelope(job.data) ? { ...status, args: job.data.args } : status;
   }
 }

@@ -13,6 +13,7 @@ import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } fr
 import {
   encode,
   jobPath,
+  ONCE,
   toName,
   type Message,
   type OutgoingJob,
@@ -25,6 +26,7 @@ import { checkTransactional, stage, toFunction, type SqlConnection } from '../pr
 import type { JobAction, JobPost, JobReport, JobRequest } from '../protocol/status.js';
 import { LISTING_PATH, MAX_WAIT_MS, type ChildRow, type StepResponse } from '../protocol/steps.js';
 import { Tenant } from '../protocol/tenant.js';
+import { findMoved, type WantedJob } from './moved-jobs.js';
 import { Outbox } from './outbox.js';
 import { OutputReader } from './output.js';
 import { QueueChecks } from './queue-checks.js';
@@ -53,6 +55,13 @@ export interface Interceptor {
   post(queue: string, jobId: string, post: JobPost): Promise<boolean | undefined>;
 }
 
+/** An encoded job. `queue` changes if it is the duplicate of a job in a queue that its task has left. */
+export interface Place {
+  queue: string;
+  readonly job: OutgoingJob;
+  readonly message: Message;
+}
+
 /** Sends messages. Each queue has its own outbox, because a full queue makes the broker reject a whole request. */
 export class Producer {
   interceptor?: Interceptor;
@@ -63,6 +72,8 @@ export class Producer {
   readonly #buffer: SendBuffer;
   readonly #tenant: Tenant;
   readonly #outboxes = new Map<string, Outbox>();
+  /** The end of the latest message to each job. */
+  readonly #turns = new Map<string, Promise<void>>();
   readonly #checks: QueueChecks;
   readonly #closed = new AbortController();
   readonly #output: OutputReader;
@@ -112,20 +123,37 @@ export class Producer {
     options: Checked<PushOptions>,
     names?: readonly string[],
     track = false,
-    onEncoded?: (job: OutgoingJob) => void,
+    onEncoded?: (place: Place) => void,
   ): Promise<Receipt> {
     const rejection = requireStep('enqueue');
     if (rejection) return rejection;
+    const namesJob = options.jobId !== undefined || (track && options.id !== undefined);
     const job = toOutgoing(queue, payload, options, names?.[0]);
     const pushed = this.#registry.aroundEnqueue.call(job, () => {
       const message = encode(job, track, names);
-      onEncoded?.(job);
-      const { connection } = job.options;
+      const place: Place = { queue, job, message };
+      onEncoded?.(place);
       this.#registry.isInUse ||= !this.interceptor;
-      if (connection) return this.#stage(connection, message, job);
-      return this.interceptor ? this.interceptor.store(message, job) : this.#send(message);
+      const mayHaveMoved = names && this.#registry.moves.length > 0 && (namesJob || message.hasChosenJobId);
+      return mayHaveMoved ? this.#storeUnlessMoved(place) : this.#store(message, job);
     });
     return Number(job.options.at) > Date.now() + MAX_WAIT_MS ? Promise.resolve(pushed).catch(explainHorizon) : pushed;
+  }
+
+  /** See `findMoved`. */
+  async formerQueue(wanted: WantedJob): Promise<string | undefined> {
+    return this.interceptor ? undefined : findMoved(this, this.#registry, wanted);
+  }
+
+  /** Calls `send` once the earlier calls for the same job have ended, so that its messages keep their order. */
+  inTurn<Result>(queue: string, jobId: string, send: () => Promise<Result>): Promise<Result> {
+    if (this.interceptor) return send(); // it may run the job, which may send to itself
+    const key = `${queue}\n${jobId}`;
+    const sent = this.#turns.get(key)?.then(send) ?? send();
+    const end = () => void (this.#turns.get(key) === ended && this.#turns.delete(key));
+    const ended: Promise<void> = sent.then(end, end);
+    this.#turns.set(key, ended);
+    return sent;
   }
 
   /** Sends a request about timers. */
@@ -240,6 +268,28 @@ export class Producer {
     this.transport.close();
   }
 
+  #store(message: Message, job: OutgoingJob): Receipt | Promise<Receipt> {
+    const { connection } = job.options;
+    if (connection) return this.#stage(connection, message, job);
+    return this.interceptor ? this.interceptor.store(message, job) : this.#send(message);
+  }
+
+  async #storeUnlessMoved(place: Place): Promise<Receipt> {
+    const { queue, job, message } = place;
+    const { id, jobId } = message;
+    const isStaged = job.options.connection !== undefined;
+    const former = await this.formerQueue({
+      queue,
+      jobId: jobId!,
+      task: job.task,
+      isOnce: id.startsWith(ONCE),
+      isStaged,
+    });
+    if (former === undefined) return this.#store(message, job);
+    place.queue = former;
+    return { id, jobId, duplicate: true };
+  }
+
   #send(message: Message): Promise<Receipt> {
     const send = () => this.#outbox(message.queue).add(message, now() + this.#timeoutMs);
     return this.#buffer.add(Buffer.byteLength(message.json), send);
@@ -268,7 +318,14 @@ export class Producer {
     const tenant = await this.#tenant.get();
     await this.#checks.tryToCreate(message.queue);
     if (message.hasChosenJobId) await this.checkJobId(message.queue);
-    return { id: message.id, duplicate: false, jobId: message.jobId, stagedAt: await stage(run, message.json, tenant) };
+    const { at, database } = await stage(run, message.stagedJson!, tenant);
+    if (database !== undefined) await this.#checks.checkDatabase(database, () => this.#readDatabase());
+    return { id: message.id, duplicate: false, jobId: message.jobId, stagedAt: at };
+  }
+
+  async #readDatabase(): Promise<string> {
+    const request = { deadline: now(), expect: objectWith('identity') };
+    return (await this.request<{ identity: string }>('database', request)).identity;
   }
 }
 
@@ -279,7 +336,8 @@ function toOutgoing(queue: string, payload: unknown, options: Checked<PushOption
   if (options.at && options.delayMs !== undefined) throw new TypeError('a job cannot have both a time and a delay');
   const id = toName('id', options.id ?? randomUUID());
   const partition = options.partition == null ? undefined : toName('partition', options.partition);
-  const at = typeof options.at === 'string' ? new Date(toTime('at', options.at)) : options.at;
+  const at =
+    !options.at || options.at instanceof Date ? (options.at as Date | undefined) : new Date(toTime('at', options.at));
   // A spread that is followed by new properties would triple the cost of encoding a job.
   const copy = Object.assign({}, options, { id, partition, at, headers: { ...options.headers } });
   return { queue, task, payload, options: copy };

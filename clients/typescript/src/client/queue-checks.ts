@@ -22,6 +22,7 @@ export class QueueChecks {
   /** The task queues that were cumulative when they were last read. */
   readonly #cumulative = new Set<string>();
   readonly #targets = new Set<string>();
+  #knowsDatabase = false;
 
   constructor(queues: Queues, registry: Registry, log: Logger) {
     this.#queues = queues;
@@ -120,6 +121,23 @@ export class QueueChecks {
     this.#targets.add(pair);
   }
 
+  /**
+   * Throws if a connection's database is not the broker's. One match settles the matter, because a restart of the database
+   * changes its identity. `readOwn` asks a broker for that.
+   */
+  async checkDatabase(identity: string, readOwn: () => Promise<string>): Promise<void> {
+    if (this.#knowsDatabase) return;
+    let own = identity;
+    await this.#attempt("identify the broker's database", async () => {
+      own = await readOwn();
+      this.#knowsDatabase = own === identity;
+    });
+    if (own === identity) return;
+    throw new QueenError(
+      "the connection's database is not that of the App's broker, so no broker would relay the job; it may be a copy",
+    );
+  }
+
   /** Throws if a queue without encryption declares it, or if one of its tasks had it. */
   async #checkPlaintext(queue: string, wantsEncryption: unknown, request: RequestOptions): Promise<void> {
     if (wantsEncryption === false) return;
@@ -129,8 +147,9 @@ export class QueueChecks {
           'start a worker to apply the option',
       );
     }
-    for (const { task, from } of this.#registry.moves.filter(({ to }) => to === queue)) {
-      if (await this.#queues.isEncrypted(from, request)) throw readable(from, `its task ${task} has moved to`, queue);
+    for (const { names, from } of this.#registry.moves.filter(({ to }) => to === queue)) {
+      if (await this.#queues.isEncrypted(from, request))
+        throw readable(from, `its task ${names[0]} has moved to`, queue);
     }
   }
 

@@ -86,7 +86,10 @@ export class Queue {
     return this.#backend.removeWaiting();
   }
 
-  /** Like `removeWaiting`, for the jobs that `find` selects. */
+  /**
+   * Like `removeWaiting`, for the jobs that `find` selects. A job that has a name of `args` among its own arguments is
+   * compared by that argument alone.
+   */
   async removeMatching(options: RemoveOptions): Promise<Removal> {
     checkOptions('removeMatching', options, REMOVE);
     checkSearch(options);

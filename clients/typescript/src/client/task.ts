@@ -25,7 +25,7 @@ import { argumentsOf, withArguments } from '../jobs/waking.js';
 import { checkJobId, checkPriority, ONCE, PUSH, toName, type PushOptions, type Receipt } from '../protocol/message.js';
 import { SCHEDULE, toCron, type Schedule, type ScheduleOptions } from '../protocol/schedules.js';
 import { JobHandle } from './handle.js';
-import type { Producer } from './producer.js';
+import type { Place, Producer } from './producer.js';
 import { Schedules } from './schedules.js';
 
 /** The options of `App.task`. */
@@ -188,7 +188,7 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     const current = [queue, ...otherQueues];
     registry.addTask(declared, this.#queues, key ? current : []);
     for (const from of formerQueues.filter((each) => !current.includes(each))) {
-      registry.moves.push(...current.map((to) => ({ task: name, from, to })));
+      registry.moves.push(...current.map((to) => ({ names: this.#names, from, to })));
     }
   }
 
@@ -209,12 +209,13 @@ export class Task<Args extends object, Enqueued = Receipt, Received = unknown, R
     if (checked) await checked;
     const pushed = toPushOptions(options, partition);
     if (!track) return (await this.#producer.push(queue, payload, pushed, this.#names)) as Enqueued;
+    let place: Place | undefined;
+    const receipt = await this.#producer.push(queue, payload, pushed, this.#names, track, (each) => (place = each));
     // A job id that is only the message's id may pass to a job of another key. A hook may have changed the key.
-    let key: string | undefined;
-    const receipt = await this.#producer.push(queue, payload, pushed, this.#names, track, ({ options: sent }) => {
-      if ((sent.jobId ?? sent.id) === sent.id && !sent.debounce) key = sent.partition || 'Default';
-    });
-    return new JobHandle(this.#producer, queue, receipt.jobId!, receipt, this.#names, key) as Enqueued;
+    const sent = place?.job.options;
+    const key = sent && (sent.jobId ?? sent.id) === sent.id && !sent.debounce ? sent.partition || 'Default' : undefined;
+    const origin = { receipt, names: this.#names, key, debounceKey: place?.message.debounceKey };
+    return new JobHandle(this.#producer, place?.queue ?? queue, receipt.jobId!, origin) as Enqueued;
   }
 
   /** Describes a job for `job.children`, `job.invoke` or `JobHandle.send` to start. */

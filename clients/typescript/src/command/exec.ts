@@ -51,7 +51,10 @@ export class Command {
     child.stdin.on('error', () => undefined).end(toInput(job)); // a command need not read its input
     const wasInterrupted = await ended;
     const { exitCode, signalCode } = child;
-    if (exitCode === 0 && !(wasInterrupted && (job as Attempt).unfinishedBy)) return output.result;
+    if (exitCode === 0) {
+      const { result } = output;
+      if (!wasInterrupted || (result !== null && !(job as Attempt).unfinishedBy)) return result;
+    }
     attemptSignal.throwIfAborted();
     if (exitCode === THROTTLED) throw Throttled.fromRetryAfter(output.text);
     const message = `${name} ended with ${signalCode ?? `status ${exitCode}`}: ${excerptOf(errors, output)}`;

@@ -167,6 +167,8 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
   stopReason?: Interruption;
   /** What the handler knows outside its steps. It is created when it reads `signal`, or sees `stopping`. */
   awareness?: Awareness;
+  /** Set if the handler or one of its steps has read that in `stopping`. */
+  declare hasSeenCancellation?: true;
   /** A signal that ends the handler's calls of `handle.result`. Only a job in a child process has one. */
   declare waitsEnd?: AbortSignal;
   /** Why the attempt's signal was aborted. Unlike `stopping`, it means that running code should end at once. */
@@ -268,13 +270,15 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
 
   get stopping(): Interruption | undefined {
     const reason = (this.#call ?? this).stopReason;
-    if (reason) this.#awarenessOfCaller()?.tell();
+    const awareness = reason && this.#awarenessOfCaller();
+    awareness?.tell();
+    if (awareness && reason === 'cancelled') this.hasSeenCancellation = true;
     return reason;
   }
 
   /**
    * The reason for which code that was told to stop must run again, if there is one. A cancelled job has no further
-   * attempt, so a return is the only record of its work.
+   * attempt, so a returned value is the only record of its work.
    */
   get unfinishedBy(): Interruption | undefined {
     const reason = this.interruption ?? this.stopReason;
@@ -525,6 +529,7 @@ export class Attempt implements WorkflowJob, BatchJob, StepJob {
     const { functions, misuses } = this.#steps!;
     // A replay does not enter a saved step, so it could not repeat the check there.
     if (functions.scope?.step) return result;
+    if (!isBystander.getStore()) misuses.checkLate(name);
     return misuses.unawaited.watch({ name, branch: functions.scope?.branch, isStep }, result);
   }
 }

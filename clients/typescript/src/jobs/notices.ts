@@ -6,6 +6,7 @@ import { lacksKey, Postpone, QueenError, WaitsForKey } from '../base/errors.js';
 import { idempotencyKey, originOf, type MessageIds } from '../protocol/identity.js';
 import { members, type ChildRow, type StepResponse } from '../protocol/steps.js';
 import type { Attempt } from './attempt.js';
+import { DEFAULTS, withDefaults, type Default } from './defaults.js';
 import { requireDone } from './generators.js';
 import type { DeclaredHook, FailedJob, InvokedChild } from './hooks.js';
 import { toPolicy, type Handler, type Job, type Subscription } from './job.js';
@@ -156,7 +157,8 @@ export class Notices implements Subscription {
     const saved = (listing?.steps ?? []).filter(
       ({ name, kind }) => !['failure', 'abandoned', 'unstorable'].includes(kind) && !isLateRecord(name),
     );
-    let args = isEnvelope(data) ? data.args : {};
+    const { [DEFAULTS]: defaults = [], ...steps } = Object.fromEntries(saved.map(({ name, value }) => [name, value]));
+    let args = withDefaults(isEnvelope(data) ? data.args : {}, defaults as Default[]);
     try {
       if (schema) args = (await convert(task!, schema, structuredClone(args))) as typeof args;
     } catch {
@@ -177,7 +179,7 @@ export class Notices implements Subscription {
       errorType: notice.errorType ?? undefined,
       attempts,
       failedStep: notice.failedStep ?? undefined,
-      steps: Object.fromEntries(saved.map(({ name, value }) => [name, value])),
+      steps,
       uncertain: listing?.uncertain ?? [],
       timedOut: listing?.timedOut ?? [],
       superseded,

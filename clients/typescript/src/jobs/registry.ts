@@ -48,10 +48,11 @@ export interface Started {
 export class Registry {
   readonly schedules: Schedule[] = [];
   /**
-   * The moves that tasks declare with `formerQueues`: a task, a queue that it has left, and one that takes its new
-   * jobs. The producer uses them to reject a move from an encrypted queue to one that is not.
+   * The moves that tasks declare with `formerQueues`: a task's name and aliases, a queue that it has left, and one that
+   * takes its new jobs. The producer looks for job ids in the former queues, and rejects a move from an encrypted queue
+   * to one that is not.
    */
-  readonly moves: { task: string; from: string; to: string }[] = [];
+  readonly moves: { names: readonly string[]; from: string; to: string }[] = [];
   readonly aroundEnqueue = new Chain<OutgoingJob, Receipt>(() => tracedEnqueue(this.warn));
   readonly aroundRun = new Chain<Job, unknown>(() => tracedRun(this.warn));
   readonly onStart: Hook[] = [];
@@ -130,6 +131,12 @@ export class Registry {
 
   addConsumer(consumer: Subscription): void {
     this.#checkNotWorking('a consumer', consumer.queue);
+    if (/(^|\.)[*#](\.|$)|\*$/.test(consumer.queue)) {
+      this.warn(
+        `queue names have no wildcards, so the consumer of ${consumer.queue} gets only the messages of a queue with ` +
+          'exactly that name',
+      );
+    }
     this.#consumers.push(consumer);
   }
 
@@ -150,7 +157,8 @@ export class Registry {
     if (options.concurrency !== undefined) checkInteger('concurrency', options.concurrency, 1);
     limitsOf(options); // called only because it throws for an invalid limit
     if (options.weights !== undefined) checkWeights(options.weights);
-    this.#options.set(queue, { ...options });
+    const drops = options.deadLetterQueue === false; // the broker needs all three
+    this.#options.set(queue, { ...(drops && { dlqAfterMaxRetries: false, lossExpected: true }), ...options });
   }
 
   addSchedule(schedule: Schedule): void {

@@ -8,6 +8,7 @@ import { inspect } from 'node:util';
 import { convert, type Schema } from '../base/arguments.js';
 import { ArgumentError } from '../base/errors.js';
 import type { Attempt } from './attempt.js';
+import { DEFAULTS, filled, generated, withDefaults, type Default } from './defaults.js';
 import type { Envelope } from './task-queue.js';
 
 /** For how many woken jobs of each workflow a process compares two conversions. The number is a guess. */
@@ -21,25 +22,26 @@ const TICK_MS = 2;
  */
 export function argumentsOf(task: string, schema: Schema, isWorkflow: boolean) {
   let comparisons = isWorkflow ? MAX_COMPARED : 0;
-  const convertAgain = async (given: unknown): Promise<Record<string, unknown>> => {
+  const convertAgain = async (job: Attempt, given: unknown): Promise<Record<string, unknown>> => {
     try {
       return (await convert(task, schema, given)) as Record<string, unknown>;
     } catch (error) {
       if (!(error instanceof ArgumentError)) throw error;
-      throw new ArgumentError(
-        `${error.message}; the schema checks the arguments again whenever the job wakes, so move any rule that ` +
-          'depends on the time or on other data into a step',
-      );
+      const advice =
+        'the schema checks the arguments again whenever the job wakes, so give a new one a default, and move any rule ' +
+        'that depends on the time or on other data into a step';
+      if (!job.steps) throw new ArgumentError(`${error.message}; ${advice}`); // a job of a batch
+      return job.steps.misuses.awaitCorrection(`${error.message}; ${advice}`);
     }
   };
-  return async (job: Attempt, given: unknown): Promise<unknown> => {
+  const convertFor = async (job: Attempt, given: unknown): Promise<unknown> => {
     // Only a job with stored steps counts as woken.
     if (!job.hasSteps) return convert(task, schema, given);
-    if (comparisons-- <= 0) return convertAgain(given);
+    if (comparisons-- <= 0) return convertAgain(job, given);
     // The first conversion gets a copy, in case the schema changes its input.
-    const first = await convertAgain(structuredClone(given));
+    const first = await convertAgain(job, structuredClone(given));
     await setTimeout(TICK_MS);
-    const second = await convertAgain(given);
+    const second = await convertAgain(job, given);
     const names = Object.keys(first ?? {}).filter((name) => show(first[name]) !== show(second[name]));
     if (names.length > 0) {
       comparisons = 0;
@@ -50,6 +52,31 @@ export function argumentsOf(task: string, schema: Schema, isWorkflow: boolean) {
     }
     return second;
   };
+  if (!isWorkflow) return convertFor;
+  return async (job: Attempt, given: unknown): Promise<unknown> => {
+    let defaults: Default[] = [];
+    if (!job.steps!.hasStored(DEFAULTS)) {
+      const copy = structuredClone(given); // the schema may change its input
+      const args = await (job.hasSteps ? convertAgain(job, copy) : convert(task, schema, copy));
+      defaults = await generatedIn(task, schema, given, args);
+      if (defaults.length === 0) return job.hasSteps ? convertFor(job, given) : args;
+    }
+    return convertFor(job, withDefaults(given, (await job.step(DEFAULTS, () => defaults)) as Default[]));
+  };
+}
+
+/** Returns the defaults in `args` that a later conversion of `given` may not repeat. */
+async function generatedIn(task: string, schema: Schema, given: unknown, args: unknown): Promise<Default[]> {
+  const defaultsIn = (converted: unknown) => filled(given, JSON.parse(JSON.stringify(converted)));
+  try {
+    const first = defaultsIn(args);
+    if (first.length === 0) return [];
+    const found = generated(first, defaultsIn(await convert(task, schema, structuredClone(given))));
+    if (found.length > 0) await convert(task, schema, withDefaults(given, found));
+    return found;
+  } catch {
+    return []; // the values are not JSON, or are not valid as input
+  }
 }
 
 function show(value: unknown): string {

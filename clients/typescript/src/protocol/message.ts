@@ -1,11 +1,14 @@
 import { toTime, type Duration, type Time } from '../base/durations.js';
-import { checkInteger, checkRange, IdConflictError } from '../base/errors.js';
-import { RawJson } from '../base/exact-json.js';
+import { BrokerError, checkInteger, checkRange, IdConflictError } from '../base/errors.js';
+import { parseVerbatim, RawJson } from '../base/exact-json.js';
 import type { Checked, Table } from '../base/options.js';
 import { requireUnchanged } from '../base/round-trip.js';
 import type { SqlConnection } from './sql.js';
 
-const MAX_STORED_BYTES = 64 * 1024; // the broker's limit
+// These are the broker's limits.
+const MAX_STORED_BYTES = 64 * 1024;
+const MAX_HEADER_BYTES = 64 * 1024;
+const MAX_QUEUE_AND_PARTITION_BYTES = 411;
 /** The start of the id of a message whose job does not take the id of a finished job. */
 export const ONCE = '$once:';
 
@@ -72,8 +75,11 @@ export interface Message {
   readonly queue: string;
   readonly id: string;
   readonly jobId?: string;
-  /** An item of a push, or of `queen.enqueue_batch`. */
+  /** An item of a push. */
   readonly json: string;
+  /** For a job with a connection, its item of `queen.enqueue_batch`. */
+  readonly stagedJson?: string;
+  readonly debounceKey?: string;
   /** Whether the caller has given `jobId`, and so may rely on it to drop a repetition. */
   readonly hasChosenJobId?: boolean;
   /** The name of its task, followed by the aliases. */
@@ -177,6 +183,7 @@ export function encode(
   checkPriority(priority);
   requireUnchanged('the headers', headers);
   if (jobId !== undefined) checkJobId(jobId);
+  if (partition) checkPartition(queue, partition);
   // A delay would grow by the time that the message takes to reach the broker.
   const deliverAt =
     delayMs > 0 && options.delayMs === undefined && !debounce ? new Date(toTime('at', at!)).toISOString() : undefined;
@@ -196,7 +203,26 @@ export function encode(
     taskAliases: options.connection && names?.[1] ? names.slice(1).filter((each) => isName(each)) : undefined,
     ...debounce,
   };
-  return { queue, id, jobId, json: JSON.stringify(item), hasChosenJobId: options.jobId !== undefined, names };
+  if (item.headers && Buffer.byteLength(JSON.stringify(item.headers)) > MAX_HEADER_BYTES) {
+    throw rejection('headers must have at most 64 KiB');
+  }
+  // As jsonb, the payload's keys would be sorted and its numbers rewritten.
+  const stagedJson =
+    options.connection && JSON.stringify({ ...item, payload: undefined, payloadText: JSON.stringify(item.payload) });
+  const [json, hasChosenJobId] = [JSON.stringify(item), options.jobId !== undefined];
+  return { queue, id, jobId, json, stagedJson, debounceKey: debounce?.debounceKey, hasChosenJobId, names };
+}
+
+function checkPartition(queue: string, partition: string): void {
+  if (isName(partition, Math.min(255, MAX_QUEUE_AND_PARTITION_BYTES - Buffer.byteLength(queue)))) return;
+  throw rejection(
+    'a key or partition must have at most 255 bytes, or 411 with its queue, and no control characters, and cannot be . or ..',
+  );
+}
+
+/** The error with which a broker would reject the message. */
+function rejection(problem: string): BrokerError {
+  return new BrokerError(`${problem} (status 400)`, 400, 'bad_request');
 }
 
 const DEBOUNCE: Table<Debounce> = { key: 'other', delayMs: 'ms', maxWaitMs: 'ms' };
@@ -219,6 +245,6 @@ export function toStart(message: Message, queue: string, jobId: string): string 
   if (message.queue !== queue || (message.hasChosenJobId && message.jobId !== jobId)) {
     throw new TypeError(`a start call must have its handle's queue ${queue} and job id ${jobId}`);
   }
-  const item = JSON.parse(message.json) as object;
+  const item = parseVerbatim(message.json) as object;
   return JSON.stringify({ ...item, queue: undefined, jobId: undefined, transactionId: undefined });
 }

@@ -67,7 +67,7 @@ export interface QueueOptions extends KnownOptions {
   limit?: Limit;
   /** The limit of each `key`. Jobs without a key share one. */
   limitPerKey?: Limit;
-  [option: string]: string | number | boolean | Limit | Weights | undefined;
+  [option: string]: string | number | boolean | Duration | Limit | Weights | undefined;
 }
 
 const LIMITS = {

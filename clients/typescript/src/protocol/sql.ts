@@ -88,18 +88,27 @@ export function toFunction(connection: SqlConnection): SqlFunction {
   throw new TypeError('connection is not a transaction of a known driver: pass a function of (sql, params)');
 }
 
+/** Tells a database from its copies. A broker reports the same of its own. */
+const IDENTITY = "extract(epoch FROM pg_postmaster_start_time())::text || '/' || current_database()";
+
+interface Staged {
+  /** The time on the database's clock, in milliseconds since the epoch. */
+  readonly at: number;
+  /** Its `IDENTITY`, unless the connection has returned no row. */
+  readonly database?: string;
+}
+
 /**
  * Stages the JSON of a message in the connection's transaction. A broker relays it after the commit.
- * Returns the time on the database's clock, in milliseconds since the epoch.
  */
-export async function stage(run: SqlFunction, json: string, tenant?: string): Promise<number> {
+export async function stage(run: SqlFunction, json: string, tenant?: string): Promise<Staged> {
   // Some drivers would encode a jsonb parameter a second time, and some cannot read a void column.
-  const select = 'SELECT (extract(epoch FROM clock_timestamp()) * 1000)::text AS at FROM';
+  const select = `SELECT (extract(epoch FROM clock_timestamp()) * 1000)::text AS at, ${IDENTITY} AS database FROM`;
   const items = `[${json}]`;
   const result = await (tenant
     ? run(`${select} queen.enqueue_for_tenant($1::text::uuid, $2::text::jsonb)`, [tenant, items])
     : run(`${select} queen.enqueue_batch($1::text::jsonb)`, [items]));
-  const rows = ((result as { rows?: unknown } | undefined)?.rows ?? result) as { at?: string }[] | undefined;
+  const rows = ((result as { rows?: unknown } | undefined)?.rows ?? result) as Record<string, string>[] | undefined;
   // A function may return its rows in another form.
-  return Number(rows?.[0]?.at) || Date.now();
+  return { at: Number(rows?.[0]?.at) || Date.now(), database: rows?.[0]?.database };
 }

@@ -28,7 +28,6 @@ export interface DeliveryAccess {
   readonly causes: WeakMap<CapturedJob, unknown>;
   readonly holds: Set<string>;
   readonly settings: QueueSettings;
-  readonly keepsOrder: boolean;
   /** The jobs that may share a batch with this one, in their order. */
   followers(job: CapturedJob): CapturedJob[];
   add(item: Item): void;
@@ -146,7 +145,7 @@ export class CapturedDelivery {
 
   /** Returns `undefined` if the job runs again at once. */
   #apply(captured: CapturedJob, job: Attempt, outcome: Outcome, used: { failures: number }): State | undefined {
-    const { holds, keepsOrder } = this.#capture;
+    const { holds } = this.#capture;
     const steps = this.#capture.steps.get(captured)!;
     const standing = this.#standingOf(captured);
     const key = `${job.queue}\n${job.partition}`;
@@ -173,7 +172,7 @@ export class CapturedDelivery {
       this.#capture.recordCodeError(new CodeError(`${job.toString()} needs a correction: ${outcome.error}`));
     }
     if (outcome.status === 'postponed') {
-      if (keepsOrder || (job.isOrdered && this.#subscription.hasBatches)) holds.add(key);
+      if (job.isOrdered) holds.add(key);
       return 'waiting';
     }
     captured.attempts++;

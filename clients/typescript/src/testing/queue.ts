@@ -81,7 +81,7 @@ export class CapturedQueue implements QueueBackend {
   async find({ state, ...search }: FindOptions, limit: number): Promise<FoundJob[]> {
     const isEnd = state === 'finished' || state === 'completed';
     const jobs = await Promise.all(
-      this.#search(search, isEnd ? 'completed' : state)
+      this.#search(search, isEnd ? 'completed' : state, /* removes */ false)
         .reverse()
         .map((job) => this.#listed(job, true)),
     );
@@ -167,8 +167,8 @@ export class CapturedQueue implements QueueBackend {
     return new Set(jobs.filter((job) => children.has(job) || capture.stepsOf(job).hasBegun));
   }
 
-  #search(search: JobSearch, state?: JobFilter['state']): CapturedJob[] {
-    return this.#select(state).filter((job) => match(search, job));
+  #search(search: JobSearch, state?: JobFilter['state'], removes = true): CapturedJob[] {
+    return this.#select(state).filter((job) => match(search, job, removes));
   }
 
   #searchSchedules(search: JobSearch) {
@@ -196,18 +196,25 @@ export class CapturedQueue implements QueueBackend {
 type Searched = Partial<Pick<CapturedJob, 'task' | 'args' | 'payload'>>;
 
 /** The broker's rule for a search. Returns the first path of each argument, if all match. */
-function match(search: JobSearch, { task, args, payload }: Searched): string[] | undefined {
+function match(search: JobSearch, { task, args, payload }: Searched, removes = true): string[] | undefined {
   if (search.task !== undefined && search.task !== task) return undefined;
-  const found = Object.entries(search.args ?? {}).map((each) => pathsOf(args ? { args } : payload, ...each)[0]);
+  const members = membersOf(args ? { args } : payload);
+  const found = Object.entries(search.args ?? {}).map(([name, value]) => {
+    const own = members.filter(([path]) => removes && path === (args ? `.args.${name}` : `.${name}`));
+    const matches = ([path, each]: Member) =>
+      each !== Object(each) && (!name || path.endsWith(`.${name}`)) && String(each) === String(value);
+    return (own.length > 0 ? own : members).find(matches)?.[0].slice(1);
+  });
   return found.every((path) => path !== undefined) ? found : undefined;
 }
 
-function pathsOf(stored: unknown, name: string, value: unknown, path = ''): string[] {
-  if (typeof stored !== 'object' || stored === null)
-    return (!name || path.endsWith(`.${name}`)) && String(stored) === String(value) ? [path.slice(1)] : [];
-  return Object.entries(stored).flatMap(([key, each]) =>
-    pathsOf(each, name, value, Array.isArray(stored) ? path : `${path}.${key}`),
-  );
+type Member = [path: string, value: unknown];
+
+/** Returns a value and all its parts. An element has the path of its array. */
+function membersOf(stored: unknown, path = ''): Member[] {
+  const parts = typeof stored === 'object' && stored !== null ? Object.entries(stored) : [];
+  const inner = parts.flatMap(([key, each]) => membersOf(each, Array.isArray(stored) ? path : `${path}.${key}`));
+  return [[path, stored], ...inner];
 }
 
 function isKept({ jobId, state }: CapturedJob): boolean {

@@ -406,7 +406,7 @@ export class CapturedSteps {
     this.#lists.set(name, first === 0 ? items : [...this.#lists.get(name)!, ...items]);
     if (!last) return { status: 'saved' };
     const children = this.#around.create(this.#lists.get(name)!);
-    if (typeof children === 'string') return { status: 'rejected', error: children };
+    if (typeof children === 'string') return { status: 'rejected', error: children, code: 'job_id_in_use' };
     this.children.set(name, children);
     if (cancelOnTimeout) this.#cancelling.add(name);
     if (owned) this.#owned.add(name);

@@ -6,7 +6,9 @@
 // the *cells* of shared memory that hold each job's state. The thread runs no code of the application, and an uncaught
 // error in it fails the worker.
 import { writeSync } from 'node:fs';
+import { setDefaultCACertificates } from 'node:tls';
 import { parentPort, workerData } from 'node:worker_threads';
+import { BrokerError } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { now, within } from '../base/time.js';
 import { INTERRUPT_MS } from '../jobs/attempt.js';
@@ -114,6 +116,8 @@ class Keeper implements KeeperApi, Context, Writers {
   #pingedAt?: number;
   /** When the keeper abandoned a job, if the host has not responded since. */
   #abandonedAt?: number;
+  /** The queues and groups whose latest pop the broker has rejected. */
+  readonly #rejected = new Set<string>();
   readonly #health: Health = { isStarting: true, takesJobs: false, hasFailed: false };
   /** Whether requests to the broker are failing, as last reported to the host. */
   #isCutOff = false;
@@ -134,7 +138,7 @@ class Keeper implements KeeperApi, Context, Writers {
   }
 
   async start(): Promise<void> {
-    const isReady = () => this.#health.takesJobs && !this.transport.isFailing;
+    const isReady = () => this.#health.takesJobs && !this.transport.isFailing && this.#rejected.size === 0;
     this.#endHealth = await reportHealth(this.#options, () => this.#isHealthy(), isReady, this.state.log);
   }
 
@@ -143,8 +147,11 @@ class Keeper implements KeeperApi, Context, Writers {
     const open = new AbortController();
     this.#pops.set(keyOf(request), { open, waits: request.waitMs > 0 });
     try {
-      return await this.#pop(request, open.signal);
+      const result = await this.#pop(request, open.signal);
+      this.#rejected.delete(keyOf(request));
+      return result;
     } catch (error) {
+      if (error instanceof BrokerError) this.#rejected.add(keyOf(request));
       // `cancelPop` has aborted the pop, which then counts as empty.
       if (open.signal.aborted && !this.state.stopped) return undefined;
       throw error;
@@ -393,5 +400,7 @@ class Keeper implements KeeperApi, Context, Writers {
   }
 }
 
-const keeper = new Keeper(workerData as KeeperOptions);
+const options = workerData as KeeperOptions;
+if (options.certificates) setDefaultCACertificates(options.certificates);
+const keeper = new Keeper(options);
 parentPort!.on('message', (message) => keeper.host.receive(message));

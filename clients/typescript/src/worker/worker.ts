@@ -4,6 +4,7 @@
 // requests for jobs are made by the *keeper*, a thread of its own. Lease renewals, acks and timeouts therefore go on
 // even while a handler blocks the event loop. The application's thread, the *host*, decides when to pop.
 import { hostname } from 'node:os';
+import { getCACertificates } from 'node:tls';
 import { checkInteger, QueenError } from '../base/errors.js';
 import type { Checked } from '../base/options.js';
 import type { Internals } from '../client/internals.js';
@@ -62,7 +63,12 @@ export class Worker {
     const transport = { ...producer.transport.settings, numberTag };
     const consumerId = `${hostname()}:${process.pid}${++created > 1 ? `:${created}` : ''}`;
     const health = { healthFile, healthPort, healthHost, readyPath };
-    const keeper = new KeeperClient({ transport, holdMs, consumerId, consumerLabels, ...health }, this.#host(), state);
+    const hasTls = transport.brokers.some(({ url, proxy }) =>
+      [url, proxy?.url].some((each) => each?.startsWith('https:')),
+    );
+    const certificates = hasTls ? getCACertificates('default') : undefined;
+    const settings = { transport, certificates, holdMs, consumerId, consumerLabels, ...health };
+    const keeper = new KeeperClient(settings, this.#host(), state);
     const jobLog = (options.logJobs ?? process.stderr.isTTY) ? new JobLog(log) : undefined;
     this.#shared = { state, keeper, runner, turns, graceMs, gatherMs, jobLog };
     this.#pools = subscriptions.map((each) => {

@@ -1,5 +1,6 @@
 """Converts arguments and results to JSON, and back to what their annotations say."""
 import base64
+import builtins
 import dataclasses
 import inspect
 import json
@@ -18,7 +19,7 @@ from uuid import UUID
 
 from ..errors import ArgumentError, BrokerError, ValidationError
 from .iso import parse_date, parse_time, parse_time_of_day
-from .signatures import SUPPLIED, signature_of
+from .signatures import SUPPLIED, annotations_of, signature_of
 
 Decoder = Callable[[Any, str], Any]
 """Takes a JSON value, and the name of its field for an error."""
@@ -30,7 +31,9 @@ _JSON_TYPES = (str, int, float, bool, type(None), list, dict)
 COLLECTIONS: dict[type, type] = {
     list: list, set: set, frozenset: frozenset, tuple: tuple, abc.Set: set, abc.Sequence: list,
     abc.Collection: list, abc.Iterable: list}
-MAPPINGS = (dict, abc.Mapping, abc.MutableMapping)
+DICTS: tuple[type[dict[Any, Any]], ...] = (dict, getattr(builtins, "frozendict", dict))
+"""The types that travel as objects. The second is new in Python 3.15."""
+MAPPINGS = (*DICTS, abc.Mapping, abc.MutableMapping)
 PARSERS: dict[type, Callable[[Any], object]] = {
     UUID: UUID,
     bytes: lambda value: base64.b64decode(value, validate=True),
@@ -68,7 +71,7 @@ def to_stored(value: object, limit: int = MAX_STORED) -> str:
 
 
 def to_plain(value: Any) -> Any:
-    if isinstance(value, dict) and not isinstance(value, Enum):
+    if isinstance(value, DICTS) and not isinstance(value, Enum):
         return {to_plain(key): to_plain(each) for key, each in value.items()}
     if isinstance(value, (list, tuple)) and not isinstance(value, Enum):
         return [to_plain(each) for each in value]
@@ -149,6 +152,8 @@ def _with_input_names(value: Any, plain: Any) -> Any:
 def _input_path(model: Any, name: str) -> list[str]:
     """The first path without a list index at which the model reads a field."""
     alias, config = model.model_fields[name].validation_alias or name, model.model_config
+    if config.get("validate_by_alias") is False:
+        return [name]
     by_name = [name] if config.get("populate_by_name") or config.get("validate_by_name") else []
     for choice in (*getattr(alias, "choices", [alias]), *by_name):
         path: list[Any] = getattr(choice, "path", [choice])
@@ -222,13 +227,13 @@ def field_hints(kind: Any) -> dict[str, Any]:
         return {}
     names = _names_of(kind)
     if issubclass(kind, dict):
-        return {name: _resolve(hint, names) for name, hint in kind.__annotations__.items()}
+        return {name: _resolve(hint, names) for name, hint in annotations_of(kind).items()}
     return {name: _hint_of(each, names) for name, each in signature_of(kind).parameters.items()}
 
 
 def _is_record(kind: type) -> bool:
     return dataclasses.is_dataclass(kind) or (
-        issubclass(kind, (dict, tuple)) and bool(getattr(kind, "__annotations__", None)))
+        issubclass(kind, (dict, tuple)) and any(map(annotations_of, kind.__mro__)))
 
 
 def _names_of(kind: type) -> dict[str, Any]:

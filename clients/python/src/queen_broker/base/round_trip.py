@@ -8,6 +8,7 @@ therefore takes all the values that share an annotation and a depth.
 """
 import dataclasses
 import json
+import math
 import types
 import typing
 from collections import defaultdict
@@ -20,9 +21,10 @@ from operator import attrgetter
 from typing import Any
 
 from ..errors import ValidationError
+from . import model_fields
 from .arguments import (
-    COLLECTIONS, MAPPINGS, MAX_DEPTH, Decoder, Signature, decoder, field_hints, is_model, is_parsed,
-    sent_fields, to_json, to_plain, too_deep)
+    COLLECTIONS, DICTS, MAPPINGS, MAX_DEPTH, Decoder, Signature, decoder, field_hints, is_model,
+    is_parsed, sent_fields, to_json, to_plain, too_deep)
 from .signatures import signature_of
 
 SCALARS = frozenset((str, int, float, bool, type(None)))
@@ -80,7 +82,7 @@ def _check_plain(value: Any, levels: int) -> None:
     """Visits every part of most payloads, so it makes no call for a scalar."""
     if levels <= 0:
         raise RecursionError
-    if isinstance(value, dict):
+    if isinstance(value, DICTS):
         for key, each in value.items():
             if type(key) is not str:
                 _check_key(key)
@@ -136,6 +138,8 @@ class Shape:
             elif is_model(kind) and self._kind in kind.__mro__:
                 if _model_fields(kind) - _model_fields(self._kind):
                     raise self._arrives_as_this(alike[0])
+                for each in alike:
+                    _check_model(each)
             elif alike[0] is None and not (
                     is_model(self._kind) and _model_fields(self._kind) & {"root", "__root__"}):
                 raise self._invalid(None)
@@ -227,7 +231,7 @@ class Shape:
         return fields
 
     def _check_mappings(self, kind: type, values: list[Any], levels: int) -> None:
-        if not issubclass(kind, dict):
+        if not issubclass(kind, DICTS):
             raise self._invalid(values[0])
         keys = list(chain.from_iterable(values))
         if not self._decode_keys:
@@ -235,7 +239,7 @@ class Shape:
                 _check_key(key)
         elif self._parts[0]._kind is bytes:
             self._parts[0].check(keys, levels)
-        self._parts[1].check(list(chain.from_iterable(map(kind.values, values))), levels - 1)
+        self._parts[1].check([part for each in values for part in each.values()], levels - 1)
         if self._decode_keys and not all(
                 _accepts(self._decode_keys, dict.fromkeys(each)) for each in values):
             raise _Change("a key is not valid")
@@ -304,8 +308,40 @@ def _check_any_of(shapes: list[Shape], value: object, levels: int) -> None:
     raise changes[0]
 
 
+def _check_model(model: Any) -> None:
+    """Pydantic converts a model's fields by its own rules, so this finds only what those lose."""
+    kind = type(model)
+    for name, spec in model_fields.specs_of(kind).items():
+        value = getattr(model, name, None)
+        if model_fields.is_excluded(spec):
+            if not model_fields.has_default(model, name, spec):
+                raise _Change(f"the field {name} of {kind.__name__} is excluded, and would be lost",
+                              "pass its value in another argument")
+        elif type(value) not in (str, int, bool) and not model_fields.is_custom(kind, name, spec):
+            _check_field(kind, model_fields.classes_in(spec.annotation), value)
+
+
+def _check_field(model: type, classes: tuple[type, ...], value: Any) -> None:
+    """`classes` are all that the field's annotation names. `object` stands for an open part."""
+    declared = [each for each in classes if each is not object and isinstance(value, each)]
+    if isinstance(value, float) and not math.isfinite(value) and model_fields.drops_nan(model):
+        raise _Change("a float that is not finite would arrive as None")
+    if object in classes and not declared:
+        _check_plain([value], MAX_DEPTH)
+    elif isinstance(value, datetime):
+        _check_zone(value.tzinfo)
+    elif is_model(type(value)):
+        fields = _model_fields(type(value))
+        if declared and all(is_model(each) and fields - _model_fields(each) for each in declared):
+            raise Shape(declared[0])._arrives_as_this(value)
+        _check_model(value)
+    elif isinstance(value, (*DICTS, list, tuple, set, frozenset)):
+        for each in value.values() if isinstance(value, DICTS) else value:
+            _check_field(model, classes, each)
+
+
 def _model_fields(model: Any) -> set[str]:
-    return set(model.model_fields if hasattr(model, "model_fields") else model.__fields__)
+    return set(model_fields.specs_of(model))
 
 
 def _accepts(decode: Decoder, value: object) -> bool:
@@ -322,7 +358,7 @@ def _fields_of(value: Any) -> dict[str, object] | None:
         return {each.name: getattr(value, each.name)
                 for each in dataclasses.fields(value) if each.init}
     fields = to_plain(value) if is_model(type(value)) else value
-    return fields if isinstance(fields, dict) else None
+    return fields if isinstance(fields, DICTS) else None
 
 
 def _lost_field(values: list[Any]) -> str | None:

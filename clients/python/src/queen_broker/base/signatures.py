@@ -27,6 +27,14 @@ def signature_of(function: Callable[..., object]) -> inspect.Signature:
     return inner.replace(parameters=sorted([*own.values(), *passed], key=lambda each: each.kind))
 
 
+def annotations_of(kind: type) -> dict[str, Any]:
+    """Returns a class's own annotations, even if only a type checker imports their names."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format, get_annotations
+        return get_annotations(kind, format=Format.FORWARDREF)
+    return inspect.get_annotations(kind)
+
+
 def _optional(parameter: Parameter, is_keyword_only: bool) -> Parameter:
     if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
         return parameter

@@ -7,6 +7,7 @@ from typing import TypeVar
 from ..base.background import complete, wait_for
 from ..base.options import checked
 from ..jobs.registry import Registry
+from ..jobs.unawaited import watched
 from ..protocol.message import Id, check_name
 from .groups import DeadLetter, GroupCounts, Position, time_of, to_target
 from .producer import Producer
@@ -28,6 +29,7 @@ T = TypeVar("T")
 _Operation = Callable[[QueueBackend], Awaitable[T]]
 
 
+@watched
 @checked
 class Queue:
     """Controls a queue for all workers. `app.queues[name]` returns it.
@@ -90,6 +92,7 @@ class Queue:
     ) -> Removal:
         """Like `remove_waiting`, for the jobs that `find` selects. `dry_run` only counts them.
 
+        args: A job that has a name among its own arguments is compared by that argument alone.
         unfinished: Also removes scheduled, retrying and suspended jobs. A job with saved steps is
             cancelled instead, so its failure hooks run.
         """
@@ -190,6 +193,7 @@ def _to_removal(
     return Search(args, task, progress)
 
 
+@watched
 @checked
 class Group:
     """Controls one consumer group of a queue. `app.queues[name].group(name)` returns it."""

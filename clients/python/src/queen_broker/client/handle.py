@@ -9,47 +9,39 @@ from collections.abc import (
     Collection,
     Coroutine,
     Iterator,
-    Mapping,
     Sequence,
 )
 from concurrent.futures import Future
 from contextvars import ContextVar
-from dataclasses import dataclass
-from datetime import datetime
 from functools import partial
 from time import monotonic
-from typing import Any, Generic, Literal, NamedTuple, TypeVar, overload
+from typing import Any, Generic, TypeVar, overload
 from urllib.parse import quote
 from uuid import uuid4
 
 from ..base.arguments import to_json, to_stored
 from ..base.background import complete, result_of, wait_for
 from ..base.durations import Duration, Time, limit, milliseconds, to_time
-from ..base.iso import parse_time
 from ..base.options import checked
 from ..base.round_trip import require_unchanged
 from ..errors import BrokerError, JobFailedError, JobNotFoundError, WaitTimeoutError, is_not_found
-from ..jobs.job import CURRENT_JOB
+from ..jobs.current import running_job
 from ..jobs.replayed_code import require_step
 from ..jobs.steps.states import ATTEMPT
+from ..jobs.unawaited import watched
 from ..protocol.message import (
-    STEPS_LISTING, Call, Receipt, check_name, is_other_task, job_path, to_start)
+    FINISHED, STEPS_LISTING, Call, Receipt, check_name, is_other_task, job_path, to_start)
 from ..protocol.results import read_result
 from ..protocol.transport import Transport
 from .output import LogLine, OutputEntry, entries_of, to_line
-from .producer import Producer
+from .producer import Producer, resolved
+from .status import JobStatus, UnreadMessage, to_status
 
 log = logging.getLogger(__name__)
 
 R = TypeVar("R", covariant=True)
 T = TypeVar("T")
-JobState = Literal[
-    "staged", "scheduled", "waiting", "running", "retrying",
-    "completed", "dead", "cancelled", "removed",
-]
-"""The state of a tracked job. The last four mean that it has finished."""
 
-_FINISHED = ("completed", "dead", "cancelled", "removed")
 # Seconds; all are guesses.
 _MAX_WAIT = 10
 _FIRST_PAUSE = 0.025
@@ -66,89 +58,6 @@ BEFORE_BLOCKING: ContextVar[Callable[[Future[Any]], None]] = ContextVar(
     "queen_broker.before_blocking", default=lambda _: None
 )
 """Receives the future for which `result` is about to block. The worker command sets it."""
-
-
-class ChildCounts(NamedTuple):
-    """The children of all steps of a job."""
-
-    total: int
-    completed: int
-    dead: int
-    cancelled: int
-    removed: int
-    unfinished: int
-
-
-class UnreadMessage(NamedTuple):
-    """A message that its job has not received."""
-
-    id: str
-    topic: str
-    value: Any
-
-
-@dataclass(frozen=True)
-class JobStatus:
-    """The result of `JobHandle.status`."""
-
-    state: JobState
-    attempts: int = 0
-    result: Any = None
-    last_error: str | None = None
-    errors: Sequence[Mapping[str, Any]] = ()
-    """The last ten, oldest first, each with `at`, `attempt` and `error`."""
-    created_at: datetime | None = None
-    run_at: datetime | None = None
-    """When a scheduled or retrying job is due."""
-    started_at: datetime | None = None
-    finished_at: datetime | None = None
-    held: bool = False
-    """Whether a worker has the job. It may still complete a cancelled job that it holds."""
-    progress: Any = None
-    waits_for: str | None = None
-    """The step for which a scheduled job is suspended."""
-    parent: tuple[str, str] | None = None
-    """The queue and the id of the job whose child this one is."""
-    suspended: bool = False
-    failed_step: str | None = None
-    """The step or wait at which the last attempt has failed."""
-    children: ChildCounts | None = None
-    job_id: str | None = None
-    task: str | None = None
-    hook_ran: bool = False
-    """Whether the failure hook for the job's end has started."""
-    compensation: Literal["compensating", "compensated"] | None = None
-    """Whether a hook is undoing the steps of a dead job, or has done so."""
-    hook_state: JobState | None = None
-    """The state of the failure hook's own job. A dead hook has not compensated."""
-    given_up_by: tuple[str | None, str | None] | None = None
-    """The queue and the id of the parent that has stopped this job and gone on, if known."""
-    stays_dead: bool = False
-    """Whether the job or an ancestor was cancelled while dead. Only its own `retry` runs it."""
-    args: Any = None
-    """As JSON. None without `with_args`, or if the broker can no longer read them."""
-    run: int = 0
-    """Each `continue_with` adds one, and so does each further job of an entity."""
-
-
-def to_status(job: Any) -> JobStatus:
-    parent, counts, get = job.get("parent"), job.get("children"), job.get
-    stopper = get("givenUpBy")
-    is_task = isinstance(get("data"), dict) and isinstance(job["data"].get("task"), str)
-    payload = job["data"] if is_task else {}  # a producer need not name the task outside it
-    created, due, started, finished = (
-        get(key) and parse_time(job[key])
-        for key in ("createdAt", "runAt", "startedAt", "finishedAt"))
-    return JobStatus(job["state"], job["attempts"] or 0, get("result"), get("lastError"),
-                     get("errors") or (), created, due, started, finished, get("held", False),
-                     get("progress"), get("waitsFor"),
-                     parent and (parent["queue"], parent["jobId"]),
-                     get("suspended", False), get("failedStep"),
-                     counts and ChildCounts(*map(counts.get, ChildCounts._fields)),
-                     get("jobId"), payload.get("task", get("taskName")), get("hookRan", False),
-                     get("compensation"), get("hookState"),
-                     stopper and (stopper["queue"], stopper["jobId"]),
-                     get("staysDead", False), payload.get("args"), get("run", 0))
 
 
 def _due_time(delay: Duration | None, at: Time | None) -> dict[str, Any]:
@@ -176,6 +85,7 @@ def _unread(listing: Any) -> list[UnreadMessage]:
     return [UnreadMessage(each["id"], each["topic"], each["value"]) for each in listing["messages"]]
 
 
+@watched
 @checked
 class JobHandle(Generic[R]):
     """A tracked job. Its methods raise JobNotFoundError if the broker does not know the job."""
@@ -195,7 +105,12 @@ class JobHandle(Generic[R]):
         self._names = names  # of the task that has enqueued the job, if known
         self._partition = receipt._partition if receipt else None
         self._warns_at = 0.0  # a loop with short timeouts counts as one wait
-        self._path = job_path(queue, job_id)
+        self._timer_key = receipt._timer_key if receipt else None
+        """Of a debounced call, while the job under its id may be that of an earlier call."""
+        self._earlier: str | None = None
+        """The message id of that job."""
+        self._home = queue
+        """`queue` differs once a handle of `App.job` has found its job in a former queue."""
         # The receipt of a staged job, until a broker has reported the job.
         self._staged = receipt if receipt and receipt.staged_at else None
 
@@ -204,7 +119,7 @@ class JobHandle(Generic[R]):
 
     def _to_stored(self) -> dict[str, object]:
         return {"queue": self.queue, "jobId": self.job_id, "duplicate": self.duplicate,
-                "tasks": self._names}
+                "tasks": self._names, **({"key": self._partition} if self._partition else {})}
 
     @staticmethod
     def _from_stored(stored: Any, decode: Callable[[Any, str], Any] | None) -> "JobHandle[Any]":
@@ -213,6 +128,7 @@ class JobHandle(Generic[R]):
             raise LookupError("only a tracked job can restore a handle")
         handle: JobHandle[Any] = attempt.handler.find_job(stored["queue"], stored["jobId"])
         handle.duplicate, handle._names = stored["duplicate"], stored.get("tasks", ())
+        handle._partition = stored.get("key")
         handle._decode = lambda it: decode(it, "the result") if decode and it is not None else it
         return handle
 
@@ -367,6 +283,7 @@ class JobHandle(Generic[R]):
     async def _check_output(self, transport: Transport) -> None:
         """A job that cannot be read must not fail the poll that it would share."""
         await self._until_queued(transport, math.inf)
+        await self._check_job(transport)
         await self._fetch(transport, f"/output?after={_MAX_OFFSET}", "entries")
 
     def _next_output(self, after: int) -> Future[Any]:
@@ -389,7 +306,7 @@ class JobHandle(Generic[R]):
     def _signal(self, name: str, value: object) -> Future[bool]:
         check_name("the name of a signal", name)
         require_unchanged(f"the signal {name}", value)
-        return self._post("signals", name, f'{{"value":{to_stored(value)}}}')
+        return self._post("signals", name, resolved(f'{{"value":{to_stored(value)}}}'))
 
     async def _send(self, topic: str, value: object, message_id: str | None,
                     start: Call[Any] | None, is_async: bool) -> bool:
@@ -401,20 +318,45 @@ class JobHandle(Generic[R]):
         require_unchanged(f"a message of the topic {topic}", value)
         members = f'"id":{to_json(message_id)},"value":{to_stored(value)}'
         if start is None:
-            return await result_of(self._post("messages", topic, f"{{{members}}}"), is_async)
-        call = to_start(await start.encode(is_async, None, False, 0), self.queue, self.job_id)
-        stored = await result_of(
-            self._post("start", topic, f'{{{members},"start":{call}}}'), is_async)
-        if recorder := self._producer.recorder:
-            await recorder.after_enqueue(is_async)
-        return stored
+            posted = self._post("messages", topic, resolved(f"{{{members}}}"))
+            return await result_of(posted, is_async)
 
-    def _post(self, route: str, name: str, body: str) -> Future[bool]:
-        async def send(transport: Transport, deadline: float) -> bool:
-            return bool((await self._fetch(transport, f"/{route}/{quote(name, safe='')}", "stored",
-                                           body=body, deadline=deadline))["stored"])
+        async def encode(call: Call[Any]) -> str:
+            item = to_start(await call.encode(is_async, None, False, 0), self._home, self.job_id)
+            return f'{{{members},"start":{item}}}'
 
-        return self._when_queued(send)
+        return await self._start(topic, partial(encode, start), is_async)
+
+    async def _start(
+        self, topic: str, encode: Callable[[], Awaitable[str]], is_async: bool
+    ) -> bool:
+        """The request takes its turn first, because the encoding of a start call may suspend."""
+        body: Future[str] = Future()
+        body.set_running_or_notify_cancel()
+        posted = self._post("start", topic, body)
+        try:
+            body.set_result(await encode())
+        except BaseException:
+            posted.cancel()
+            raise
+        return await result_of(posted, is_async)
+
+    def _post(self, route: str, name: str, body: Future[str]) -> Future[bool]:
+        """The requests to one job leave in the order of these calls."""
+        deadline = monotonic() + self._producer.timeout
+
+        async def send(transport: Transport) -> bool:
+            async with self._producer.turn(self._home, self.job_id):
+                text = body.result() if body.done() else await asyncio.wait_for(
+                    asyncio.wrap_future(body), self._producer.timeout)
+                if route == "start":  # once a moved job has finished, the next starts at home
+                    self.queue = self._home
+                await self._reach_job(transport, deadline)
+                response = await self._fetch(transport, f"/{route}/{quote(name, safe='')}",
+                                             "stored", body=text, deadline=deadline)
+            return bool(response["stored"])
+
+        return self._producer.call(send)
 
     def _listing(self) -> Future[Any]:
         return self._when_queued(partial(self._fetch, suffix=f"/{STEPS_LISTING}", expect="steps"))
@@ -430,8 +372,6 @@ class JobHandle(Generic[R]):
 
     def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
         async def change(transport: Transport, deadline: float) -> JobStatus:
-            if self._names:  # this raises before the job of another task is changed
-                await self._request(transport, deadline=deadline)
             return await self._request(transport, suffix, method=method, deadline=deadline,
                                        body=repair and to_json(repair))
 
@@ -443,15 +383,24 @@ class JobHandle(Generic[R]):
     def _when_queued(self, request: Callable[..., Awaitable[T]]) -> Future[T]:
         async def call(transport: Transport) -> T:
             deadline = monotonic() + self._producer.timeout
-            await self._until_queued(transport, deadline, deadline=deadline)
+            await self._reach_job(transport, deadline)
             return await request(transport, deadline=deadline)
 
         return self._producer.call(call)
 
+    async def _reach_job(self, transport: Transport, deadline: float) -> None:
+        await self._until_queued(transport, deadline, deadline=deadline)
+        await self._check_job(transport, deadline=deadline)
+
     def _status(self, with_args: bool = False) -> Future[JobStatus]:
         deadline = monotonic() + self._producer.timeout
-        query = "?withData=true" if with_args else ""
-        return self._producer.call(partial(self._request, suffix=query, deadline=deadline))
+
+        async def read(transport: Transport) -> JobStatus:
+            await self._follow_move()
+            query = "?withData=true" if with_args else ""
+            return await self._request(transport, query, deadline=deadline)
+
+        return self._producer.call(read)
 
     def _wait(self, timeout: Duration | None) -> JobStatus:
         future = self._producer.call(lambda transport: self._outcome(transport, timeout))
@@ -482,16 +431,24 @@ class JobHandle(Generic[R]):
 
     async def _until_finished(self, transport: Transport, deadline: float) -> JobStatus:
         await self._until_queued(transport, deadline, is_poll=True)
-        caller = CURRENT_JOB.get(None)  # the sender's loop runs this in the caller's context
+        caller = running_job()  # the sender's loop runs this in the caller's context
         holds_slot = caller and caller.queue == self.queue and not caller._has_ended
         self._warns_at = (self._warns_at or monotonic() + _START_TIME) if holds_slot else math.inf
+        pause = _FIRST_PAUSE
         while True:
             polls = transport.waits > _MAX_LONG_POLLS
             wait = 0 if polls else min(min(deadline, self._warns_at) - monotonic(), _MAX_WAIT)
             query = f"?wait=true&timeout={math.ceil(wait * 1000)}" if wait > 0 else ""
             status = await self._request(transport, query, wait=max(wait, 0), is_poll=True)
-            if status.state in _FINISHED and not status.held:
-                return status
+            if status.state in FINISHED and not status.held:
+                if not (timer_key := self._timer_key):
+                    return status
+                if not await self._has_timer(transport, timer_key):
+                    self._timer_key = None  # it may just have fired, so the job is read again
+                    continue
+                status = JobStatus("scheduled")
+                await asyncio.sleep(min(pause, deadline - monotonic()))
+                pause = min(2 * pause, _MAX_PAUSE)
             if monotonic() >= self._warns_at:
                 self._warns_at = math.inf if status.state == "waiting" else monotonic() + _MAX_WAIT
                 if status.state == "waiting":
@@ -499,13 +456,18 @@ class JobHandle(Generic[R]):
                                 "which has not started. If such jobs hold all slots, that is a "
                                 "deadlock; use `invoke` in a workflow instead", caller, self.job_id)
             if monotonic() >= deadline:
-                state = "held by a worker" if status.state in _FINISHED else status.state
+                state = "held by a worker" if status.state in FINISHED else status.state
                 raise WaitTimeoutError(f"{self} is still {state}")
             if polls:
                 await asyncio.sleep(min(transport.waits / _POLL_RATE, deadline - monotonic()))
 
+    async def _has_timer(self, transport: Transport, key: str) -> bool:
+        path = f"timers/{quote(self.queue, safe='')}/{quote(key, safe='')}"
+        return bool((await transport.request(path, expect="found", is_poll=True))["found"])
+
     async def _until_queued(self, transport: Transport, until: float, **options: Any) -> None:
         """Polls, because a broker cannot wait for a job that it does not know."""
+        await self._follow_move()
         pause = _FIRST_PAUSE
         while self._staged and (await self._request(transport, **options)).state == "staged":
             if monotonic() >= until:
@@ -513,9 +475,24 @@ class JobHandle(Generic[R]):
             await asyncio.sleep(min(pause, until - monotonic()))
             pause = min(2 * pause, _MAX_PAUSE)
 
+    async def _follow_move(self) -> None:
+        """A handle that only follows an id also looks in the queues that its queue's tasks left."""
+        if self.queue == self._home and not self._names:
+            self.queue = await self._producer.former_queue(self._home, self.job_id) or self._home
+
+    async def _check_job(self, transport: Transport, **options: Any) -> None:
+        """Raises before a request would reach a job of another task or key."""
+        if self._names:
+            try:
+                job = await self._fetch(transport, "", "state", **options)
+            except JobNotFoundError:
+                return  # the request itself reports that, or starts a job
+            self._check_owner(job.get("taskName"), job.get("partition"))
+
     async def _fetch(self, transport: Transport, suffix: str, expect: str, **options: Any) -> Any:
         try:
-            return await transport.request(self._path + suffix, expect=expect, **options)
+            return await transport.request(
+                job_path(self.queue, self.job_id) + suffix, expect=expect, **options)
         except BrokerError as error:
             if not is_not_found(error):
                 raise
@@ -536,6 +513,10 @@ class JobHandle(Generic[R]):
                 return JobStatus("staged")
         self._check_owner(status.task, job.get("partition"))
         self._staged = None
+        if self._timer_key:  # any job but the first one seen has started after the call
+            self._earlier = self._earlier or job["transactionId"]
+            if job["transactionId"] == self.id or job["transactionId"] != self._earlier:
+                self._timer_key = None
         return status
 
     def _check_owner(self, task: str | None, partition: str | None) -> None:

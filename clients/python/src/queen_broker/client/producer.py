@@ -1,4 +1,5 @@
 """Pushes messages for plain and async callers: over HTTP, in a transaction, or to a test."""
+import asyncio
 import atexit
 import math
 import os
@@ -19,7 +20,7 @@ from ..jobs.registry import Registry
 from ..jobs.replayed_code import require_step
 from ..protocol import sql
 from ..protocol.brokers import Brokers
-from ..protocol.message import Message, NewJob, Receipt, encode
+from ..protocol.message import ONCE, Message, NewJob, Receipt, encode
 from ..protocol.transport import Transport
 from .held import HeldJob, HeldJobs
 from .outbox import take
@@ -166,6 +167,18 @@ class Producer:
     def call(self, function: Callable[[Transport], Awaitable[T]]) -> Future[T]:
         return self._sender().call(function)
 
+    def turn(self, queue: str, job_id: str) -> asyncio.Lock:
+        """Orders the messages to one job. Call it in the function that `call` runs."""
+        return self._sender().turns.setdefault((queue, job_id), asyncio.Lock())
+
+    async def former_queue(self, queue: str, job_id: str) -> str | None:
+        """See `MovedJobs.find`. Call it in the function that `call` runs."""
+        return await self._sender().moved.find(queue, job_id, (), self.timeout)
+
+    async def has_database(self, identity: str, is_async: bool) -> bool | None:
+        """Whether the broker's database has this `sql.IDENTITY`. None if no broker responds."""
+        return await self._sender().has_database(identity, is_async)
+
     def next_output(self, queue: str, job_id: str, after: int) -> Future[Any]:
         return self._sender().next_output(queue, job_id, after)
 
@@ -198,12 +211,19 @@ class Producer:
         is_held = job.connection is not None or job.after_commit
         if is_held and message.has_chosen_job_id and not self.recorder:
             await self._sender().check_job_id(job.queue, is_async)
+        if self._registry.moves and job._names and not self.recorder and (
+                message.has_chosen_job_id or job.track and job._has_chosen_id):
+            message.former_queue = await result_of(self.call(lambda _: self._sender().moved.find(
+                job.queue, str(message.job_id), job._names, 0 if is_held else self.timeout,
+                is_reused=not message.id.startswith(ONCE))), is_async)
         return message
 
     def _submit(self, job: NewJob, message: Message, staged: deque[_Staged]) -> Future[Receipt]:
         if self.recorder:
             return self.recorder.record(job, message)
         self._registry.is_in_use = True
+        if message.former_queue:
+            return resolved(message.receipt(duplicate=True))
         if job.connection is not None:
             staged.append((job, message, Future()))
             return staged[-1][2]
@@ -220,8 +240,12 @@ class Producer:
                 each[0].connection is first.connection and each[0].queue == first.queue
             ) else math.inf)
             tenant = await result_of(self._sender().prepare_staging(first.queue), is_async)
-            items = ",".join(message.json for _, message, _ in batch)
-            staged_at = await sql.stage(first.connection, items, tenant, is_async)
+            items = ",".join(message.staged_json for _, message, _ in batch)
+            staged_at, database = await sql.stage(first.connection, items, tenant, is_async)
+            if database and not first._is_shared and (
+                    await self.has_database(database, is_async) is False):
+                raise QueenError("the connection's database is not that of the App's broker, so no "
+                                 "broker would relay the job; it may be a copy")
             for _, message, receipt in batch:
                 receipt.set_result(message.receipt(staged_at=staged_at))
 

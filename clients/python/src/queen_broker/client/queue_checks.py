@@ -108,7 +108,7 @@ class QueueChecks:
         if is_wanted:
             raise QueenError(f"queue {queue} is declared as encrypted but is not, so its payloads "
                              "would be readable; start a worker to apply the option")
-        for task, former, target in self._registry.moves:
+        for (task, *_), former, target in self._registry.moves:
             if target == queue and await self._is_encrypted(former, deadline):
                 raise _readable(former, f"its task {task} has moved to", queue)
 

@@ -14,7 +14,7 @@ from ..protocol.queues import Declaration, load_settings, queue_path, read_queue
 from ..protocol.transport import Transport
 from ..protocol.workers import list_workers
 from .groups import DeadLetter, GroupCounts
-from .handle import to_status
+from .status import to_status
 from .queue_state import (
     NO_JOBS,
     FoundJob,

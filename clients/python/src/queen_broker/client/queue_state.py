@@ -5,7 +5,7 @@ from datetime import datetime
 from typing import Any, Literal, NamedTuple, Protocol
 
 from .groups import GroupBackend
-from .handle import JobState, JobStatus
+from .status import JobState, JobStatus
 
 State = JobState | Literal["suspended"]
 FoundState = State | Literal["finished"]

@@ -13,6 +13,7 @@ from ..base.durations import Duration
 from ..base.iso import parse_time
 from ..base.options import checked
 from ..jobs.registry import Schedule
+from ..jobs.unawaited import watched
 from ..protocol.message import check_name
 from .producer import Producer
 
@@ -34,6 +35,7 @@ class StoredSchedule:
     """None in the test mode."""
 
 
+@watched
 @checked
 class Schedules:
     """The value of `Task.schedules`. A name belongs to its task."""

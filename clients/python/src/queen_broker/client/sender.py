@@ -8,6 +8,7 @@ from concurrent.futures import Future
 from functools import cached_property, partial
 from time import monotonic
 from typing import Any, TypeVar
+from weakref import WeakValueDictionary
 
 from ..base import greenlets
 from ..base.background import new_loop, result_of, start_loop
@@ -16,6 +17,7 @@ from ..jobs.registry import Registry
 from ..protocol.brokers import DEFAULT_TENANT, Brokers, tenant_claim
 from ..protocol.message import Message, Receipt
 from ..protocol.transport import Transport
+from .moved_jobs import MovedJobs
 from .outbox import Entry, Outbox
 from .output import OutputPoll
 from .queue_checks import QueueChecks
@@ -30,6 +32,10 @@ class Sender:
         self._brokers = brokers
         self._tenant: str | None = None
         self._checks = QueueChecks(registry, lambda: self._transport)
+        self.moved = MovedJobs(registry, lambda: self._transport)
+        self.turns: WeakValueDictionary[tuple[str, str], asyncio.Lock] = WeakValueDictionary()
+        """By queue and job id. Only the loop may use it."""
+        self._knows_database = False
         # Each queue has its own, because a full queue makes the broker reject a whole request.
         self._outboxes: dict[str, Outbox] = {}
         self._tasks: set[asyncio.Task[None]] = set()
@@ -90,6 +96,24 @@ class Sender:
         """Creates a missing queue, and returns the tenant of the App's requests unless that is the
         default. It does not wait for a broker that is down."""
         return asyncio.run_coroutine_threadsafe(self._prepare_staging(queue), self._loop)
+
+    async def has_database(self, identity: str, is_async: bool) -> bool | None:
+        """One match settles the matter, because a restart of the database changes its identity."""
+        async def compare(transport: Transport) -> bool | None:
+            found: list[str] = []
+
+            async def read() -> None:
+                own = await transport.request("database", expect="identity", deadline=monotonic())
+                found.append(own["identity"])
+
+            await self._checks.attempt("identify the broker's database", read)
+            self._knows_database |= identity in found
+            return identity in found if found else None
+
+        if self._knows_database:
+            return True
+        comparing = self.call(compare)
+        return await result_of(comparing, is_async)
 
     def call(self, function: Callable[[Transport], Awaitable[T]]) -> Future[T]:
         """Runs other requests than pushes. `close` ends them with an error."""

@@ -16,10 +16,12 @@ from ..base.durations import MAX_WAIT, Duration, Time, is_time, seconds, timesta
 from ..base.options import checked
 from ..base.round_trip import RoundTrip, require_unchanged
 from ..errors import BrokerError, PartialEnqueueError, name_job
-from ..jobs.job import CURRENT_JOB, Handler
+from ..jobs.current import running_job
+from ..jobs.job import Handler
 from ..jobs.notices import FailureHook
 from ..jobs.registry import Registry, Schedule, to_cron
 from ..jobs.replayed_code import is_in_workflow
+from ..jobs.unawaited import watched
 from ..protocol.message import ONCE, Call, Debounce, Id, Message, NewJob, Receipt, check_priority
 from ..protocol.sql import SqlConnection
 from .producer import Producer
@@ -39,6 +41,7 @@ _UNSCHEDULED = {"connection": None, "at": None, "delay": 0, "debounce": None, "i
 _CELERY = {"delay": "enqueue(...)", "apply_async": "options(...).enqueue(...)"}
 
 
+@watched
 @checked
 class Task(Generic[P, R, E]):
     """A named function that runs in a worker. Calling the task runs the function directly.
@@ -77,7 +80,7 @@ class Task(Generic[P, R, E]):
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
         recorder = self._producer.recorder
-        if CURRENT_JOB.get(None) or not recorder or self._handler.batch:
+        if running_job() or not recorder or self._handler.batch:
             return self._function(*args, **kwargs)
         arguments = dict(zip(self._signature.parameters, args), **kwargs)
         result: R = recorder.call(self.queue, self._handler, arguments,

@@ -16,7 +16,7 @@ from ..app import App
 from ..base.durations import seconds
 from ..client.handle import BEFORE_BLOCKING
 from ..errors import QueenError
-from ..jobs.job import CURRENT_JOB
+from ..jobs.current import running_job
 from ..worker import DEFAULT_CONCURRENCY, DEFAULT_GATHER, DEFAULT_GRACE, WorkerOptions
 from ..worker.common.options import Processes, concurrency_of
 from ..worker.common.signals import end_init_on_sigterm, ignore_repeats_until_exit
@@ -130,7 +130,7 @@ def load_app(target: str, options: WorkerOptions = WorkerOptions()) -> App:
 
     def work_while_importing(result: Future[Any]) -> None:
         """A module that waits for its own job would otherwise keep its worker from starting."""
-        if CURRENT_JOB.get(None):  # the module has started a worker, whose handler is waiting
+        if running_job():  # the module has started a worker, whose handler is waiting
             return
         if isinstance(app := getattr(sys.modules.get(module), name, None), App):
             log.warning('module %s waits for a job on import; put that under '

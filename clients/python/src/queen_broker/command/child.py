@@ -21,7 +21,8 @@ from typing import Any
 from ..base.background import Threads
 from ..client.handle import BEFORE_BLOCKING
 from ..errors import Interrupted
-from ..jobs.job import CURRENT_JOB, Handler, Job, as_batch
+from ..jobs.current import running_job
+from ..jobs.job import Handler, Job, as_batch
 from ..jobs.registry import Registry
 from ..jobs.steps.journal import NO_RESPONSE, OUTPUT_KINDS, new_response
 from ..worker.common.signals import STOP_SIGNALS, default_signals_in_forks
@@ -118,7 +119,7 @@ def _end_with_supervisor() -> None:
 
 def _wait_unless_cancelled(result: Future[Any]) -> None:
     """A job that went on waiting would be killed, without its `finally` blocks and stop hooks."""
-    job = CURRENT_JOB.get(None)
+    job = running_job()
     while job and not result.done():
         if job._interruption == "cancelled":
             raise Interrupted(f"{job} must stop: cancelled")

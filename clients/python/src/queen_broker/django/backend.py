@@ -21,7 +21,7 @@ from django.utils import timezone
 from django.utils.json import normalize_json
 
 from ..base.background import complete
-from ..client.handle import JobStatus
+from ..client.status import JobStatus
 from ..client.task import Task
 from ..errors import JobNotFoundError, Postpone, decisive, is_permanent
 from ..jobs.job import current_job

@@ -36,9 +36,12 @@ def _callbacks_of(connection: Any, start: int = 0) -> list[object]:
 class _Send:
     send: Callable[[], object]
     receipt: object = None
+    has_run: bool = False
 
     def __call__(self) -> None:
-        self.receipt = self.send()
+        if not self.has_run:
+            self.has_run = True
+            self.receipt = self.send()
 
     def raise_error(self) -> None:
         if isinstance(self.receipt, Future):  # the test mode sends nothing
@@ -58,7 +61,11 @@ class _CallbackRunner:
         for previous, following in pairwise(sends):
             if isinstance(previous, HeldJob) and isinstance(following, HeldJob):
                 following.follow(previous)
-        self._run_callbacks()
-        for callback in callbacks:
-            if isinstance(callback, _Send):
-                callback.raise_error()
+        own = [each for each in callbacks if isinstance(each, _Send)]
+        try:
+            self._run_callbacks()
+        finally:  # Django drops the callbacks behind one that raises, but the data is committed
+            for send in own:
+                send()
+        for send in own:
+            send.raise_error()

@@ -10,15 +10,17 @@ from django.db import DEFAULT_DB_ALIAS, connections
 from django.db.models.signals import post_migrate
 
 from ..app import App
+from ..base.background import complete
 from ..base.options import unknown
 from ..protocol.message import NewJob
+from ..protocol.sql import IDENTITY
 from ..testing import Recorder
 from .commits import on_commit
 from .test_runner import is_running_tests
 
 # It reads only the catalogue, because an error would abort the caller's transaction.
-_CAN_ENQUEUE = """
-    SELECT count(*) FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
+_CAN_ENQUEUE = f"""
+    SELECT count(*), {IDENTITY} FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
     WHERE n.nspname = 'queen' AND p.proname = 'enqueue_batch'
       AND has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE')"""
 
@@ -56,7 +58,7 @@ app._producer.default_recorder = _follow_test_runner
 def _follow_django(job: NewJob) -> Iterator[None]:
     if job.connection is None and (connection := connections[_alias]).in_atomic_block:
         if not app._producer.recorder and _shares_database(connection):
-            job.connection = connection
+            job.connection, job._is_shared = connection, True
         else:
             job.after_commit = partial(on_commit, connection)
     yield
@@ -67,5 +69,11 @@ def _shares_database(connection: Any) -> bool:
     if _is_shared is None and connection.vendor == "postgresql":
         with connection.cursor() as cursor:
             cursor.execute(_CAN_ENQUEUE)
-            _is_shared = cursor.fetchone()[0] > 0
+            functions, identity = cursor.fetchone()
+        _is_shared = functions > 0 and complete(app._producer.has_database(identity, False))
+        if _is_shared is None:  # no broker responds, and the next enqueue asks again
+            return True
+        if functions and not _is_shared:
+            app._warnings.warn("Django's database has a schema queen that the App's broker does "
+                               "not use, so jobs are sent after their transactions")
     return bool(_is_shared)

@@ -11,7 +11,6 @@ worker, whose `Delivery` is a subclass of `Job`.
 import json
 import threading
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
-from contextvars import ContextVar
 from copy import copy
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
@@ -28,6 +27,7 @@ from ..errors import StepError
 from ..protocol.identity import REPLAY_PREFIX, Resets, idempotency_key
 from ..protocol.message import Call, Id, NewJob
 from ..protocol.queues import QueueSettings
+from .current import running_job
 from .handler_options import DeclaredHook, HandlerOptions  # noqa: F401
 from .interruption import IN_MIDDLEWARE, Interruption as Interruption, new_event
 from .output import Output
@@ -37,6 +37,7 @@ from .steps.runner import NO_OPTIONS
 from .steps.states import Attempt, Operation
 from .steps.steps import Steps
 from .steps.waits import ReceivedMessage, Signal
+from .unawaited import watched
 
 T = TypeVar("T")
 Scalar = TypeVar("Scalar", str, bool, int, float)
@@ -48,6 +49,7 @@ MAX_EMITTED = 9999  # a transaction has at most 10,000 messages and acks
 _STEP_BACKOFF = NO_OPTIONS.backoff
 
 
+@watched
 @checked
 @dataclass(eq=False)
 class Job:
@@ -92,6 +94,10 @@ class Job:
     """Whether the handler, outside its steps, has seen that it should stop."""
     _got_stop: bool = field(default=False, init=False, repr=False)
     """Whether an interruption has cancelled the handler's asyncio task."""
+    _saw_cancellation: bool = field(default=False, init=False, repr=False)
+    """Whether the handler or one of its steps has seen that the job is cancelled."""
+    _unawaited: str | None = field(default=None, init=False, repr=False)
+    """The name of an async method that the handler has called and dropped."""
     result: Any = field(default=None, init=False, repr=False)
     """What the handler has returned, for middleware."""
     batch: Sequence["Job"] = field(default=(), init=False, repr=False)
@@ -148,12 +154,13 @@ class Job:
         if not IN_MIDDLEWARE.get():
             step = self._steps.replay.enclosing() if self._steps else None
             (step or owner or self)._saw_stop = True
+            self._saw_cancellation |= self._stopping == "cancelled"
 
     @property
     def _unfinished_by(self) -> Interruption | None:
         """The reason for which code that was told to stop must run again, if there is one.
 
-        A cancelled job has no further attempt, so a return is the only record of its work.
+        A cancelled job has no further attempt, so a returned value is the only record of its work.
         """
         reason = self._interruption or self._stopping
         return None if reason == "cancelled" else reason
@@ -557,12 +564,11 @@ def as_batch(jobs: Sequence[AnyJob]) -> AnyJob:
     return call
 
 
-CURRENT_JOB: ContextVar[Job] = ContextVar("queen_broker.job")
-
-
 def current_job() -> Job:
     """Returns the job that the calling handler runs. Raises LookupError outside a handler."""
-    return CURRENT_JOB.get()
+    if job := running_job():
+        return job
+    raise LookupError("current_job() needs a running handler, or a copy of its context")
 
 
 def time_in(envelope: Any, name: str) -> float | None:

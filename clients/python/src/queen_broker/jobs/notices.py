@@ -19,6 +19,7 @@ from ..base.background import complete, result_of
 from ..errors import ArgumentError, Postpone, QueenError, UnknownTask
 from ..protocol.identity import Resets, first_ids, idempotency_key
 from ..protocol.message import STEPS_LISTING
+from .defaults import DEFAULTS, with_defaults
 from .generators import is_unfinished, never_ran
 from .handler_options import DeclaredHook
 from .job import DEFAULT_TIMEOUT, Handler, Job, task_name
@@ -79,6 +80,7 @@ class FailedJob:
     """How often the job was restarted and each step forgotten. Both change idempotency keys."""
     children: Mapping[str, InvokedChild] = field(default_factory=dict, repr=False)
     """The children of `Job.invoke`, by step name. For a hook that compensates, all have stopped."""
+    headers: Mapping[str, Any] = field(default_factory=dict, repr=False)
 
     def idempotency_key(self, name: str) -> str:
         """Returns what `Job.idempotency_key` has returned in the job."""
@@ -220,6 +222,7 @@ def _to_job(
     # These are the producer's and the broker's id of the job's first message, before any replay.
     chosen_id, origin = first_ids(notice)
     args = {} if name is None else notice["data"]["args"]
+    args = with_defaults(args, steps.pop(DEFAULTS, ()))
     with suppress(ArgumentError):
         args = task.decode(args) if task else args
     get = notice.get
@@ -228,4 +231,4 @@ def _to_job(
                      args, get("state"), "expired" if has_expired else get("cause"), get("error"),
                      get("errorType"), get("attempts") or 0, get("failedStep"), steps,
                      listing.get("uncertain", []), listing.get("timedOut", []), superseded, origin,
-                     Resets.of(listing))
+                     Resets.of(listing), headers=get("headers") or {})

@@ -10,7 +10,7 @@ import inspect
 import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..base.options import Warnings
 from ..errors import PermanentError, UnknownTask
@@ -138,6 +138,15 @@ class Subscription:
         raise UnknownTask(name)
 
 
+class Move(NamedTuple):
+    """A task with `former_queues`."""
+
+    names: tuple[str, ...]
+    """Its name, followed by its aliases."""
+    former: str
+    target: str
+
+
 @dataclass
 class Registry:
     """The declarations of one App. It also rejects or reports those that come too late to apply."""
@@ -161,9 +170,9 @@ class Registry:
     """The failure hooks that apply to every task of the App."""
     remote_tasks: dict[str, list[tuple[str, Handler]]] = field(default_factory=dict)
     """The tasks that another program runs, by queue. Each is listed under its name and aliases."""
-    moves: list[tuple[str, str, str]] = field(default_factory=list)
-    """The tasks with `former_queues`, as (task, former queue, current queue). The producer rejects
-    a move from an encrypted queue to one that is not.
+    moves: list[Move] = field(default_factory=list)
+    """The producer looks for job ids in the former queues, and rejects a move from an encrypted
+    queue to one that is not.
     """
     modules: dict[str, None] = field(default_factory=dict)
     """The names of the modules whose import has declared something, as an ordered set."""

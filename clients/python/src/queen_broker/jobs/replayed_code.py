@@ -1,12 +1,12 @@
 """Keeps a workflow from enqueueing in the code that it replays."""
+from .current import running_job
 from .interruption import IN_MIDDLEWARE
-from .job import CURRENT_JOB
 from .steps.misuse import await_correction
 from .steps.states import ENCLOSING
 
 
 def is_in_workflow() -> bool:
-    job = CURRENT_JOB.get(None)
+    job = running_job()
     return bool(job and job._attempt and job._attempt.handler.is_workflow)
 
 
@@ -15,7 +15,7 @@ def require_step(action: str) -> None:
 
     action: A verb, such as "enqueue".
     """
-    job = CURRENT_JOB.get(None)
+    job = running_job()
     if not job or not (attempt := job._attempt) or not attempt.handler.is_workflow:
         return
     if not (attempt.ended or ENCLOSING.get() or IN_MIDDLEWARE.get()):

@@ -2,7 +2,7 @@
 import logging
 
 from ..base.own_log import OWN_PREFIX
-from .job import CURRENT_JOB
+from .current import running_job
 
 
 class JobLogHandler(logging.Handler):
@@ -13,7 +13,7 @@ class JobLogHandler(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         """`logging` calls this for each record that has passed the level and the filters."""
-        job = CURRENT_JOB.get(None)
+        job = running_job()
         output = job._output if job else None
         if output and output.stores_log and not record.name.startswith(OWN_PREFIX):
             try:

@@ -12,15 +12,18 @@ from ..base.arguments import to_json
 from ..base.durations import Duration, milliseconds, seconds
 from ..base.options import checked_constructor
 from ..base.round_trip import require_unchanged
-from ..errors import IdConflictError
+from ..errors import BrokerError, IdConflictError
 
 _NAME = re.compile(r"(?!\.\.?\Z)[^\x00-\x1f\x7f-\x9f]+")
+_MAX_ADDRESS, _MAX_HEADERS = 411, 64 * 1024  # bytes; the broker's limits
 STEPS_LISTING = "steps"
 """The end of the path that lists a job's steps."""
 REPLAY_LISTING = "steps?replay=true"
 """The same for a replay, which also needs the result of each single child."""
 START_RECORD = "$start"
 """The name under which a job that runs at most once records its start."""
+FINISHED = ("completed", "dead", "cancelled", "removed")
+"""The last states of a job."""
 CONTINUE = "$continue"
 """The name under which a job waits for its next run."""
 ONCE = "$once:"
@@ -75,10 +78,13 @@ class NewJob:
     """For a job with `at`, the Unix time from which `delay` counts."""
     _names: tuple[str, ...] = field(default=(), repr=False)
     """The name of the task, followed by its aliases."""
+    _is_shared: bool = field(default=False, repr=False)
+    """Whether `connection` is known to reach the broker's database."""
 
     def __post_init__(self) -> None:
         if self.debounce and (self.id is not None or self.delay):
             raise ValueError("a debounced job cannot have an id or another delay")
+        self._has_chosen_id = self.id is not None
         self.id = uuid.uuid4() if self.id is None else self.id
         self.delay = seconds("delay", self.delay)
         self.headers = dict(self.headers or {})
@@ -101,6 +107,10 @@ class Receipt:
     """The Unix time at which a transaction or the broker's spool took the message, if one did."""
     _partition: ClassVar[str | None] = None  # no field, because a step may store the receipt
     """Set if the job id is only the message's id, which a job of another partition may have too."""
+    _timer_key: ClassVar[str | None] = None
+    """Of a debounced call."""
+    _former_queue: ClassVar[str | None] = None
+    """Set if the job is the duplicate of one in a queue that its task has left."""
 
 
 @dataclass(slots=True)
@@ -109,11 +119,16 @@ class Message:
     id: str
     job_id: str | None
     json: str
-    """An item of a push, or of queen.enqueue_batch."""
+    """An item of a push."""
     size: int
     has_chosen_job_id: bool = False
     names: tuple[str, ...] = ()
     partition: str = "Default"
+    debounce_key: str | None = None
+    staged_json: str = ""
+    """For a job with a connection, its item of queen.enqueue_batch."""
+    former_queue: str | None = None
+    """The queue in which its job id is taken, if its task has left that."""
 
     def conflict(self, first_task: str | None, other_key: str | None) -> IdConflictError | None:
         """Returns the error for a duplicate of a job of that task, unless it is a repetition.
@@ -134,6 +149,10 @@ class Message:
         receipt = Receipt(self.id, duplicate, self.job_id, staged_at)
         if self._borrows_id:
             object.__setattr__(receipt, "_partition", self.partition)
+        if self.debounce_key:
+            object.__setattr__(receipt, "_timer_key", f"debounce:{self.debounce_key}")
+        if self.former_queue:
+            object.__setattr__(receipt, "_former_queue", self.former_queue)
         return receipt
 
     @property
@@ -211,14 +230,37 @@ def encode(job: NewJob) -> Message:
         item["jobId"] = job_id
     if job.partition is not None:
         item["partition"] = str(job.partition)
+        _check_partition(job.queue, item["partition"])
     if job.priority:
         item["priority"] = int(job.priority)
     if job.headers:
         require_unchanged("the headers", job.headers)
         item["headers"] = job.headers
-    data = to_json(item).encode(errors="backslashreplace")  # surrogates become JSON escapes
-    return Message(job.queue, message_id, job_id, data.decode(), len(data), job._has_chosen_job_id,
-                   job._names, item.get("partition") or "Default")
+        if len(_to_bytes(job.headers)) > _MAX_HEADERS:
+            raise _rejection("headers must have at most 64 KiB")
+    data = _to_bytes(item)
+    message = Message(job.queue, message_id, job_id, data.decode(), len(data),
+                      job._has_chosen_job_id, job._names, item.get("partition") or "Default", key)
+    if job.connection is not None:  # as jsonb, its keys would be sorted and its numbers rewritten
+        item["payloadText"] = to_json(item.pop("payload"))
+        message.staged_json = to_json(item)
+    return message
+
+
+def _to_bytes(value: object) -> bytes:
+    return to_json(value).encode(errors="backslashreplace")  # surrogates become JSON escapes
+
+
+def _check_partition(queue: str, partition: str) -> None:
+    is_valid = _is_name(partition, min(255, _MAX_ADDRESS - len(queue.encode())))
+    if partition and not is_valid:
+        raise _rejection("a key or partition must have at most 255 bytes, or 411 with its queue, "
+                         "and no control characters, and cannot be . or ..")
+
+
+def _rejection(problem: str) -> BrokerError:
+    """The error with which a broker would reject the message."""
+    return BrokerError(f"{problem} (status 400)", 400, "bad_request")
 
 
 def to_start(message: Message, queue: str, job_id: str) -> str:

@@ -8,14 +8,24 @@ import sys
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from time import time
-from typing import Any
+from typing import Any, NamedTuple
 
 SqlConnection = object
 """A connection of psycopg, asyncpg, SQLAlchemy or Django, or a function of (sql, params)."""
 
+IDENTITY = "extract(epoch FROM pg_postmaster_start_time())::text || '/' || current_database()"
+"""Tells a database from its copies. A broker reports the same of its own."""
+
 _NOT_IN_JSONB = re.compile(r"(?<!\\)(?:\\\\)*\\u(?:0000|d[89a-f])")
 _POOLS = ("Pool", "Engine", "AsyncEngine", "ConnectionPool", "AsyncConnectionPool",
           "AbstractConnectionPool", "sessionmaker", "async_sessionmaker")
+
+
+class Staged(NamedTuple):
+    at: float
+    """The Unix time on the database's clock."""
+    database: str | None = None
+    """Its `IDENTITY`, unless the connection has returned no result."""
 
 
 def check(connection: SqlConnection, item: str) -> None:
@@ -28,13 +38,15 @@ def check(connection: SqlConnection, item: str) -> None:
                          "transaction, because PostgreSQL's jsonb cannot hold one")
 
 
-async def stage(connection: SqlConnection, items: str, tenant: str | None, is_async: bool) -> float:
-    """`items` are separated by commas. Returns the Unix time on the database's clock."""
+async def stage(
+    connection: SqlConnection, items: str, tenant: str | None, is_async: bool
+) -> Staged:
+    """`items` are separated by commas."""
     result = _execute(connection, items, tenant)
     if not inspect.isawaitable(result):
-        return _time_of(result)
+        return _read(result)
     if is_async:
-        return _time_of(await result)
+        return _read(await result)
     if inspect.iscoroutine(result):
         result.close()
     raise TypeError("an async connection needs enqueue_async or push_async")
@@ -47,7 +59,7 @@ def _execute(connection: Any, items: str, tenant: str | None) -> object:
         # The parameters are declared as text, so that no driver encodes the JSON again.
         first, last = (f"CAST({placeholder(n)} AS text)" for n in (1, len(params)))
         call = f"enqueue_for_tenant({first}::uuid, " if tenant else "enqueue_batch("
-        return (f"SELECT extract(epoch FROM clock_timestamp())::text "
+        return (f"SELECT extract(epoch FROM clock_timestamp())::text || ' ' || {IDENTITY} "
                 f"FROM queen.{call}{last}::jsonb)")
 
     packages = {each.__module__.partition(".")[0] for each in type(connection).__mro__}
@@ -70,7 +82,7 @@ def _execute(connection: Any, items: str, tenant: str | None) -> object:
                     "pass a function of (sql, params) that runs a statement on it")
 
 
-def _time_of(result: Any) -> float:
+def _read(result: Any) -> Staged:
     """Bypasses the caller's row factory. A pipeline or a function may have no result."""
     if raw := getattr(result, "pgresult", None):
         result = raw.get_value(0, 0)
@@ -78,5 +90,6 @@ def _time_of(result: Any) -> float:
         result = next(iter(result.values() if isinstance(result, Mapping) else result), None)
     with suppress(ValueError):
         if isinstance(result, (str, bytes)):
-            return float(result)
-    return time()
+            at, database = (result if isinstance(result, str) else result.decode()).split(" ", 1)
+            return Staged(float(at), database)
+    return Staged(time())

@@ -8,6 +8,7 @@ from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from functools import partial
+from itertools import count
 from threading import RLock
 from typing import Any
 from urllib.parse import parse_qs
@@ -38,6 +39,7 @@ from .timers import RecordedTimers
 __all__ = ["RecordedJob", "Recorder", "capture"]
 
 _MAX_DEPTH = 10  # of children; the broker's limit
+_MAX_DELAYED_BYTES = 2**20  # a broker's default, so a real enqueue leaves the check to it
 
 
 @contextmanager
@@ -72,6 +74,7 @@ class Recorder:
         self._ids: set[str] = set()
         self._next_offsets = Counter[tuple[str, str]]()
         """By queue and partition."""
+        self._positions = count(1)
         self._lock = RLock()  # a handler may run steps in several threads
         self._now = 0  # the milliseconds that have been skipped
         self._timers = RecordedTimers(
@@ -106,9 +109,9 @@ class Recorder:
     def run(self, *, raise_errors: bool = True) -> None:
         """Runs the jobs that have a handler, their retries and the jobs that they enqueue.
 
-        It skips delays, but a job that is postponed or given a delay meanwhile waits for the next
-        call. With `raise_errors`, it raises the error of a job that becomes a dead letter. It
-        always raises a CodeError.
+        Delayed jobs follow the others, in the order of their times. A job that is postponed or
+        given a delay meanwhile waits for the next call. With `raise_errors`, it raises the error of
+        a job that becomes a dead letter. It always raises a CodeError.
         """
         hooks = self._registry.run_hooks()
         for recorded, execution in self._executions():
@@ -138,6 +141,9 @@ class Recorder:
             item["delayMs"] = milliseconds("delay", job.delay)
         if max(item.get("delayMs", 0), item.get("maxWaitMs", 0)) > MAX_WAIT * 1000:
             raise BrokerError("a delay must not exceed 90 days (status 400)", 400, "bad_request")
+        if "delayMs" in item and len(to_json(item["payload"]).encode()) > _MAX_DELAYED_BYTES:
+            raise BrokerError("a delayed payload must not exceed 1 MiB (status 413)", 413,
+                              "payload_too_large")
         if not message.id:
             return rejected(BrokerError("an id must not be empty (status 400)", 400, "bad_request"))
         if first := self._duplicated(item):
@@ -208,6 +214,7 @@ class Recorder:
             item.get("partition"), item.get("priority", 0), delay, item.get("headers", {}),
             connection, "scheduled" if delay else "waiting", _depth=depth,
             _debounce_key=item.get("debounceKey"))
+        job._due_at = self._now + 1000 * delay
         self._jobs.append(job)
         self._entities.hand_over_to(job)
         self._ids |= {job.id, job.job_id or job.id}
@@ -220,10 +227,13 @@ class Recorder:
                 partition = job.queue, job.partition or "Default"
                 job._offset = self._next_offsets[partition]
                 self._next_offsets[partition] += 1
+                job._position = job._position or next(self._positions)
 
     def _settings(self, job: RecordedJob, handler: Handler | None = None) -> QueueSettings:
         options = self._registry.queue(job.queue.removesuffix(SUFFIX)).merged
-        default = "partition" if handler and handler.batch else None
+        is_consumed = not job.task and any(
+            each.queue == job.queue for each in self._registry.consumers)
+        default = "partition" if is_consumed or handler and handler.batch else None
         ordered = options.get("ordering", default) == "partition" and not job.queue.endswith(SUFFIX)
         return QueueSettings(ordered, retry_limit=options.get("retryLimit", 9),
                              consumer_retries=None)
@@ -305,7 +315,8 @@ class Recorder:
             for item in job._list:
                 if ids[item["queue"], item["jobId"]] > 1 or self._duplicated(
                         {**item, "transactionId": None}):
-                    raise StepError(f"the job id {item['jobId']} is in use")
+                    return {"status": "rejected", "code": "job_id_in_use",
+                            "error": f"the job id {item['jobId']} is in use"}
             job.children[chunk["name"]] = [
                 self._add(item, item.get("taskName"), None, job._depth + 1) for item in job._list]
             for child in job.children[chunk["name"]]:
@@ -393,8 +404,13 @@ class Recorder:
             if job.state == "dead" and raise_errors and not delivery._is_invoked:
                 self._error = self._error or job.error
 
-    def _due(self, skipped: set[RecordedJob]) -> Iterator[tuple[RecordedJob, list[RecordedJob]]]:
-        """Yields by priority, with all jobs of the scan. A scan for each would be quadratic."""
+    def _due(
+        self, skipped: set[RecordedJob], delayed: dict[RecordedJob, float]
+    ) -> Iterator[tuple[RecordedJob, list[RecordedJob]]]:
+        """Yields by priority, with all jobs of the scan. A scan for each would be quadratic.
+
+        delayed: The jobs that become due when no other is, with their times.
+        """
         while True:
             self._wake()
             jobs = self.enqueued
@@ -402,8 +418,10 @@ class Recorder:
             notices = filter(None, [job._due_notice() for job in jobs])
             due = [job for job in [*notices, *(() if self._error else self._with_copies(jobs))]
                    if job.state in DUE and job not in skipped]
-            if not due:
+            if not due and (self._error or not delayed):
                 return
+            if not due:
+                self._release_next(delayed)
             before = len(self._jobs), self._error
             due.sort(key=self._rank)
             for job in due:
@@ -412,6 +430,13 @@ class Recorder:
                 while job.state in DUE and job not in skipped and before == (
                         len(self._jobs), self._error):
                     yield job, due
+
+    def _release_next(self, delayed: dict[RecordedJob, float]) -> None:
+        """Makes the earliest of the jobs due, unless a handler has moved them meanwhile."""
+        earliest = min(delayed.values())
+        for job in [job for job, time in delayed.items() if time == earliest]:
+            if delayed.pop(job) == job._original._due_at and job.state == "scheduled":
+                job.state = "waiting"
 
     def _with_copies(self, jobs: list[RecordedJob]) -> Iterator[RecordedJob]:
         """Each consumer group receives the message."""
@@ -426,10 +451,11 @@ class Recorder:
         return (job.queue in self._paused or self._only_due and job.connection is not None
                 or any((job.queue, job._group, key) in self._holds for key in keys))
 
-    def _rank(self, job: RecordedJob) -> tuple[bool, int]:
+    def _rank(self, job: RecordedJob) -> tuple[bool, int, int]:
         """Hooks come first, because a job that reuses an id waits for them."""
         has_priority = job.priority and not self._settings(job).ordered
-        return not job.queue.endswith(SUFFIX), -job.priority if has_priority else 0
+        priority = job.priority if has_priority else 0
+        return not job.queue.endswith(SUFFIX), -priority, job._original._position
 
     def _executions(self) -> Iterator[tuple[list[RecordedJob], Execution]]:
         self._holds = self._holds if self._only_due else set()
@@ -445,14 +471,17 @@ class Recorder:
     def _deliveries(self) -> Iterator[tuple[list[RecordedJob], Execution]]:
         current = set(self.enqueued)
         skipped: set[RecordedJob] = set()
+        delayed: dict[RecordedJob, float] = {}
         notices = filter(None, (each._notice for each in self._jobs))
         for job in () if self._only_due else [*self._with_copies(self._jobs), *notices]:
             if job._debounce_key and job not in current:
                 job._exists = lambda: False
             job._debounce_key = None  # a later call causes another run
-            if job.state == "scheduled" and not job.waits_for:
+            if job.state == "scheduled" and job.delay and not job._original._position:
+                delayed[job] = job._original._due_at
+            elif job.state == "scheduled" and not job.waits_for:  # it was postponed
                 job.state = "waiting"
-        for first, due in self._due(skipped):
+        for first, due in self._due(skipped, delayed):
             if not (handler := self._handler(first)):  # another program runs it
                 skipped.add(first)
                 continue

@@ -5,7 +5,9 @@ from contextlib import contextmanager
 from typing import Any
 
 from ..errors import StepError
-from ..jobs.job import CURRENT_JOB, Handler, Job
+from ..jobs.current import CURRENT_JOB
+from ..jobs.job import Handler, Job
+from ..jobs.steps.misuse import require_awaited
 from ..jobs.steps.states import ATTEMPT, Attempt, Link
 
 
@@ -15,10 +17,13 @@ def call_as_job(job: Job, handler: Handler, link: Link, function: Callable[[], A
 
     async def finish(coroutine: Awaitable[Any]) -> Any:
         with _current(job):
-            return await (attempt.watch(coroutine) if attempt else coroutine)
+            result = await (attempt.watch(coroutine) if attempt else coroutine)
+            require_awaited(job)
+            return result
 
     with _current(job):
         result = function()
+        require_awaited(job)
     return finish(result) if inspect.iscoroutine(result) else result
 
 

@@ -1,14 +1,16 @@
 """A job's handle in the test mode."""
 import json
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from copy import deepcopy
 from time import time
 from typing import TYPE_CHECKING, Any
 
 from ..base.durations import MAX_WAIT, Duration, timestamp
-from ..client.handle import JobHandle, JobStatus
+from ..client.handle import JobHandle
 from ..client.output import LogLine
 from ..client.producer import resolved
+from ..client.status import JobStatus
 from ..errors import BrokerError, JobNotFoundError, WaitTimeoutError
 from ..jobs.job import task_name
 from .job import DUE, UNFINISHED, RecordedJob, count_children
@@ -28,12 +30,12 @@ class RecordedHandle(JobHandle[Any]):
 
     def _job(self) -> RecordedJob:
         if job := self._find():
+            self._check_owner(job.task, job.partition or "Default")
             return job
         raise JobNotFoundError(f"{self} has not been recorded")
 
     def _status(self, with_args: bool = False) -> Future[JobStatus]:
         job = self._job()
-        self._check_owner(job.task, job.partition or "Default")
         return resolved(JobStatus(
             job.state, job.attempts, job.result, job.last_error, progress=job.progress,
             waits_for=job.waits_for, suspended=bool(job.waits_for),
@@ -50,8 +52,15 @@ class RecordedHandle(JobHandle[Any]):
     def _listing(self) -> Future[Any]:
         return resolved(json.loads(json.dumps(self._job()._steps.listing(self.recorder._now))))
 
-    def _post(self, route: str, name: str, body: str) -> Future[bool]:
-        sent, now = json.loads(body), self.recorder._now
+    async def _start(
+        self, topic: str, encode: Callable[[], Awaitable[str]], is_async: bool
+    ) -> bool:
+        stored = self._post("start", topic, resolved(await encode())).result()
+        await self.recorder.after_enqueue(is_async)
+        return stored
+
+    def _post(self, route: str, name: str, body: Future[str]) -> Future[bool]:
+        sent, now = json.loads(body.result()), self.recorder._now
         self.recorder._wake()  # a join that has ended is the earlier event
         if route == "start":
             stored = self._send_or_start(name, sent)
@@ -71,11 +80,11 @@ class RecordedHandle(JobHandle[Any]):
             raise BrokerError("a start call needs a queue with ordering none (status 409)", 409,
                               "conflict")
         start = {**sent.pop("start"), "queue": self.queue, "jobId": self.job_id}
-        return recorder._entities.send(self._find(), start, topic, sent, recorder._now)
+        return recorder._entities.send(
+            self._find() and self._job(), start, topic, sent, recorder._now)
 
     def _change(self, method: str, suffix: str = "", repair: Any = None) -> Future[JobStatus]:
         job = self._job()
-        self._check_owner(job.task, job.partition or "Default")
         if method == "DELETE":
             job._is_kept_dead = job.state == "dead"
             job._cancel()
@@ -90,7 +99,6 @@ class RecordedHandle(JobHandle[Any]):
 
     def _reschedule(self, due: dict[str, Any]) -> Future[JobStatus]:
         job, at = self._job(), due.get("deliverAt")
-        self._check_owner(job.task, job.partition or "Default")
         delay = max(timestamp("at", at) - time(), 0) if at else due["delayMs"] / 1000
         if delay > MAX_WAIT:
             raise BrokerError("a delay must not exceed 90 days (status 400)", 400, "bad_request")
@@ -98,7 +106,7 @@ class RecordedHandle(JobHandle[Any]):
         if job.waits_for or not is_movable:
             state = "suspended" if job.waits_for else job.state
             raise BrokerError(f"{self} is {state} (status 409)", 409, "conflict")
-        job.delay = delay
+        job.delay, job._due_at = delay, self.recorder._now + 1000 * delay
         return self._status()
 
     def _open_output(self) -> None:

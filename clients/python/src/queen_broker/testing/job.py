@@ -6,7 +6,7 @@ from datetime import datetime, timezone
 from typing import Any, Literal
 from uuid import uuid4
 
-from ..client.handle import ChildCounts, JobState
+from ..client.status import ChildCounts, JobState
 from ..errors import BrokerError
 from ..jobs.job import Job
 from ..jobs.notices import SUFFIX
@@ -83,6 +83,10 @@ class RecordedJob:
         self._original = self
         self._offset: int | None = None
         """Of the original, once it has entered its partition."""
+        self._position = 0
+        """Of the original, among all jobs in the order in which they entered their queues."""
+        self._due_at = 0.0
+        """Of a delayed job, in the recorder's milliseconds."""
         self._group: str | None = None
         self._is_entity = False
         self._start: Any = None
@@ -215,7 +219,8 @@ class RecordedJob:
                 "queue": self.queue, "transactionId": self.id, "jobId": self.job_id, "uid": self.id,
                 "state": self.state, "cause": "failed" if self.state == "dead" else "cancelled",
                 "attempts": self.attempts, "error": self.last_error, "errorType": self._error_type,
-                "failedStep": self._steps.failed_step, "data": self.payload, "id": self._origin}
+                "failedStep": self._steps.failed_step, "data": self.payload, "id": self._origin,
+                "headers": self.headers}
             name = f"notice:{self.id}"
             self._notice = RecordedJob(self.queue + SUFFIX, None, payload, name, name, None, 0, 0,
                                        self.headers, None, "waiting")

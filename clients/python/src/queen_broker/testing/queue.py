@@ -1,13 +1,14 @@
 """The methods of a Queue and a Group in the test mode, where they act on the recorded jobs."""
 import json
 from collections import Counter
+from collections.abc import Iterator
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
 from ..base.arguments import to_json
 from ..base.iso import parse_time
 from ..client.groups import DeadLetter, GroupCounts
-from ..client.handle import JobState, JobStatus
+from ..client.status import JobState, JobStatus
 from ..client.queue_state import (
     NO_JOBS,
     FoundJob,
@@ -57,7 +58,7 @@ class RecordedQueue:
         return (await self.remove_matching(Search(None, None, None), False, False)).removed
 
     async def remove_matching(self, search: Search, unfinished: bool, dry_run: bool) -> Removal:
-        jobs = [job for job in self._search(search) if job.state in UNFINISHED]
+        jobs = [job for job in self._search(search, removes=True) if job.state in UNFINISHED]
         if unfinished:
             return self._remove_unfinished(jobs, search, dry_run)
         waiting = [job for job in jobs
@@ -111,7 +112,8 @@ class RecordedQueue:
         idle = [job for job in jobs if job.state != "running"]
         cancelled = list(filter(_needs_its_hook, idle))
         schedules = self._search_schedules(search)
-        matches = [*schedules.values(), *(_match(search, job.task, job.payload) for job in jobs)]
+        matches = [*schedules.values(),
+                   *(_match(search, job.task, job.payload, removes=True) for job in jobs)]
         page = {"removed": len(idle), "started": len(jobs) - len(idle), "scheduled": 0,
                 "states": Counter(map(_listed_state, idle)), "cancelled": len(cancelled),
                 "schedules": schedules, "paths": [path for each in matches for path in each or ()]}
@@ -121,8 +123,9 @@ class RecordedQueue:
                 job._cancel()
         return to_removal([page], True)
 
-    def _search(self, search: Search) -> list[RecordedJob]:
-        return [job for job in self._select() if _match(search, job.task, job.payload) is not None]
+    def _search(self, search: Search, removes: bool = False) -> list[RecordedJob]:
+        return [job for job in self._select()
+                if _match(search, job.task, job.payload, removes) is not None]
 
     def _search_schedules(self, search: Search) -> dict[str, list[str]]:
         """Returns the matched paths by timer key."""
@@ -130,7 +133,7 @@ class RecordedQueue:
             KEY_PREFIX + each.name: json.loads(each.payload)
             for each in self._recorder._registry.schedules.values() if each.queue == self._name}
         return {key: paths for key, payload in payloads.items()
-                if (paths := _match(search, payload["task"], payload)) is not None}
+                if (paths := _match(search, payload["task"], payload, removes=True)) is not None}
 
     def _fields(self, job: RecordedJob, with_args: bool) -> dict[str, Any]:
         return vars(self._status(job)) | {"args": job.args if with_args and job.task else None}
@@ -204,23 +207,32 @@ class RecordedGroup:
         return len(jobs)
 
 
-def _match(search: Search, task: str | None, payload: Any) -> list[str] | None:
+def _match(search: Search, task: str | None, payload: Any, removes: bool) -> list[str] | None:
     """The broker's rule for a search. Returns the first path of each argument, if all match."""
     if search.task not in (None, task):
         return None
     stored = {"args": payload["args"]} if task else payload
-    found = [_paths(stored, *each) for each in json.loads(to_json(search.args or {})).items()]
+    found = []
+    for name, value in json.loads(to_json(search.args or {})).items():
+        members = list(_members(stored))
+        own = f".args.{name}" if task else f".{name}"
+        if removes and any(path == own for path, _ in members):
+            members = [each for each in members if each[0] == own]
+        found.append([path[1:] for path, each in members if not isinstance(each, (dict, list))
+                      and _to_text(each) == _to_text(value)
+                      and (not name or path.endswith(f".{name}"))])
     return [paths[0] for paths in found] if all(found) else None
 
 
-def _paths(stored: object, name: str, value: object, path: str = "") -> list[str]:
+def _members(stored: object, path: str = "") -> Iterator[tuple[str, object]]:
+    """Yields a value and all its parts with their paths. An element has the path of its list."""
+    yield path, stored
     if isinstance(stored, dict):
-        return [found for key, each in stored.items()
-                for found in _paths(each, name, value, f"{path}.{key}")]
-    if isinstance(stored, list):
-        return [found for each in stored for found in _paths(each, name, value, path)]
-    is_named = not name or path.endswith(f".{name}")
-    return [path[1:]] if is_named and _to_text(stored) == _to_text(value) else []
+        for key, each in stored.items():
+            yield from _members(each, f"{path}.{key}")
+    elif isinstance(stored, list):
+        for each in stored:
+            yield from _members(each, path)
 
 
 def _needs_its_hook(job: RecordedJob) -> bool:

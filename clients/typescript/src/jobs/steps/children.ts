@@ -10,7 +10,7 @@ import type { Call } from './api.js';
 import type { SavedError } from './saved-error.js';
 
 /** Sends a request for the parent's steps. */
-type Send = (...request: StepRequest) => Promise<StepResponse>;
+export type Send = (...request: StepRequest) => Promise<StepResponse>;
 
 /** The library or the broker has rejected a list of children. */
 export class InvalidList extends StepError {}
@@ -66,13 +66,13 @@ export async function sendChildren(
     const last = asList ? first + items.length === calls.length : undefined;
     // `members` returns an object's JSON without the braces, which the worker adds.
     const body = `${members({ ...head, list, first, last })},"items":[${items.join()}]`;
-    const { status, error, tooLarge, created } = await send('create', body);
+    const { status, error, code, tooLarge, created } = await send('create', body);
     if (tooLarge && items.length > 1) {
       maxItems = items.length >> 1;
       continue;
     }
     // Whether a job id is in use depends on other jobs, so that is an ordinary failure.
-    if (status === 'rejected' && error!.endsWith(' is in use')) throw new StepError(error);
+    if (code === 'job_id_in_use') throw new StepError(error);
     if (status === 'rejected') throw new InvalidList(`cannot create the children of ${head.name}: ${error}`);
     // `created` counts all children in the broker. Without `asList`, it may include those of an earlier attempt.
     const stored = asList ? items.length : created! - first;
@@ -96,17 +96,25 @@ export function toError(name: string, child: ChildOutcome, rebuild: (saved: Save
 }
 
 /** Returns the error with which `children` rejects if some have not completed. */
-export function toCountError(name: string, { total, completed, dead, cancelled }: ChildCounts): ChildFailedError {
+export async function toCountError(name: string, counts: ChildCounts, send: Send): Promise<ChildFailedError> {
+  const { total, completed, dead, cancelled } = counts;
+  const state = dead > 0 ? 'dead' : cancelled > 0 ? 'cancelled' : 'removed';
   const advice = 'retry the job with `children`, or pass allowFailures: true to go on without them';
-  const text = `${total - completed} of the ${total} children of step ${name} have not completed; ${advice}`;
-  return new ChildFailedError(text, dead > 0 ? 'dead' : cancelled > 0 ? 'cancelled' : 'removed');
+  let text = `${total - completed} of the ${total} children of step ${name} have not completed; ${advice}`;
+  for await (const child of readOutcomes(send, name, state)) {
+    if (child.state !== state) continue;
+    text += `; ${child.jobId} is ${state}${child.error ? `: ${child.error}` : ''}`;
+    break;
+  }
+  return new ChildFailedError(text, state);
 }
 
 /** Yields the outcomes of the children of step `name`, and reads them page by page. */
-export async function* readOutcomes(send: Send, name: string): AsyncIterable<ChildOutcome> {
+export async function* readOutcomes(send: Send, name: string, state?: string): AsyncIterable<ChildOutcome> {
+  const filter = state ? `&outcome=${state}` : '';
   // `after` is the index of the last child that has been read. The last page has no `next`.
   for (let after: StepResponse['next'] = -1; after != null;) {
-    const page = await send('read', `/children?name=${encodeURIComponent(name)}&after=${after}&limit=100`);
+    const page = await send('read', `/children?name=${encodeURIComponent(name)}&after=${after}&limit=100${filter}`);
     if (page.status === 'rejected') throw new StepError(page.error);
     for (const { outcome, index, queue, jobId, result, error } of page.children as ChildRow[]) {
       const child = { index, queue, jobId, state: outcome, result, error: error ?? undefined };

@@ -22,6 +22,7 @@ export class Misuses {
   hasFailed = false;
   failedAt?: string;
   readonly unawaited = new Unawaited();
+  #hasReturnedEarly = false;
   readonly #job: StepJob;
   readonly #log: Logger;
   readonly #replay: Replay;
@@ -95,6 +96,26 @@ export class Misuses {
           'put them into two branches of job.race or job.all',
       );
     }
+  }
+
+  /**
+   * Halts a workflow's attempt whose handler has just returned before code that it has started, as `forEach` does with an
+   * async function. That is so if the code awaits operations, and none has ended since they began.
+   *
+   * A single step may run in the background, so it counts only if that code goes on to another; see `checkLate`.
+   */
+  checkReturn(): void {
+    const open = [...this.#replay.operations].filter(
+      (each) => each.sort !== 'request' && !each.parent && !each.branch?.hasLost && !this.unawaited.has(each.name),
+    );
+    this.#hasReturnedEarly = open.length > 0 && open.every((each) => this.#replay.isNew(each));
+    if (open.length > 1 || open[0]?.sort !== 'step') this.checkLate(open[0]?.name);
+  }
+
+  /** Follows the call of an operation outside all steps. */
+  checkLate(name?: string): void {
+    if (!this.#hasReturnedEarly) return;
+    this.#postpone(`the handler has returned before ${name}; await it, with a loop or Promise.all instead of forEach`);
   }
 
   /** Halts a workflow's attempt whose handler has left the branch that it once took after a saved failure. */

@@ -107,6 +107,11 @@ export class Replay {
     return this.#phase === 'open' && this.#ready.length + this.#queued === 0 && !this.#branches.hasUnsaved;
   }
 
+  /** Whether no operation has ended since this one began. */
+  isNew(operation: Operation): boolean {
+    return operation.turn === this.#turn;
+  }
+
   /** Moves the attempt to a phase, unless it is already in a later one. */
   enter(phase: Phase): void {
     if (PHASES.indexOf(phase) > PHASES.indexOf(this.#phase)) this.#phase = phase;

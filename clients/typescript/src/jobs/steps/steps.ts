@@ -59,7 +59,7 @@ import type {
   Winner,
 } from './api.js';
 import { Branches, isSaved } from './branches.js';
-import { InvalidList, readOutcomes, sendChildren, toCountError, toError } from './children.js';
+import { InvalidList, readOutcomes, sendChildren, toCountError, toError, type Send } from './children.js';
 import { continueWith } from './continuation.js';
 import { Functions } from './functions.js';
 import { Journal } from './journal.js';
@@ -151,7 +151,10 @@ export class Steps {
     replay.inHandler = true;
     const result = this.functions.callHandler(handler);
     result.then(
-      () => replay.end('returned'),
+      () => {
+        if (!this.#job.stopReason) this.misuses.checkReturn();
+        replay.end('returned');
+      },
       () => this.#endWithFailure(),
     );
     await replay.closed;
@@ -207,6 +210,11 @@ export class Steps {
 
   /** Returns a step's saved value, or else calls `run`, with the step's own retries, and saves its result. */
   async step(name: string, run: () => unknown, options?: Checked<StepOptions>): Promise<unknown> {
+    // Its effect has happened, and each retry would repeat it.
+    if (typeof run !== 'function') {
+      const problem = `step ${name} needs a function, but has a value of type ${typeof run}; put () => before the call`;
+      return this.misuses.fail(new StepError(problem));
+    }
     const entry = await this.#lifecycle.perform(name, 'step', async (step, pending) => {
       let policy: Partial<Policy> = {};
       try {
@@ -364,9 +372,9 @@ export class Steps {
   async children(name: string, calls: Calls, options?: Checked<ChildrenOptions>): Promise<Children> {
     const { timeoutMs, cancelOnTimeout, allowFailures } = options ?? {};
     const rules = { timeoutMs, cancelOnTimeout, requiresAll: !allowFailures };
-    const [children, { requiresAll }] = await this.#fanOut(name, calls, rules);
+    const [children, { requiresAll }, read] = await this.#fanOut(name, calls, rules);
     if (children.failed > 0 && requiresAll && !allowFailures)
-      throw this.#endAtChild(name, toCountError(name, children));
+      throw this.#endAtChild(name, await toCountError(name, children, read));
     return children;
   }
 
@@ -374,7 +382,7 @@ export class Steps {
    * Stores the children unless an earlier attempt has, and waits until all have finished. That wait is called a join.
    * Returns their counts, and the join's entry.
    */
-  async #fanOut(name: string, calls: Calls, rules: Checked<JoinOptions> & JoinRules): Promise<[Children, Entry]> {
+  async #fanOut(name: string, calls: Calls, rules: Checked<JoinOptions> & JoinRules): Promise<[Children, Entry, Send]> {
     const produce = async (operation: Operation, pending?: Pending) => {
       // With a `pending` record, an earlier attempt has stored the whole list.
       if (!pending) await this.#create(operation, calls, rules);
@@ -393,7 +401,11 @@ export class Steps {
       if (child) return { children: [child] };
       return this.#lifecycle.request((operation) => this.#lifecycle.send(operation, ...request));
     };
-    return [{ ...counts, failed: counts.total - counts.completed, outcomes: () => readOutcomes(read, name) }, entry];
+    return [
+      { ...counts, failed: counts.total - counts.completed, outcomes: () => readOutcomes(read, name) },
+      entry,
+      read,
+    ];
   }
 
   /** Stores the children in the broker. */

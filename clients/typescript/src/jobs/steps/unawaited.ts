@@ -39,6 +39,10 @@ export class Unawaited {
     );
   }
 
+  has(name: string): boolean {
+    return this.#operations.has(name);
+  }
+
   /** Returns the promise for the handler. */
   watch<Value>(operation: Dropped, result: Promise<Value>): Promise<Value> {
     const watched = new Watched<Value>((resolve, reject) => void result.then(resolve, reject));

@@ -44,6 +44,8 @@ export interface Health {
 /** What the keeper's thread receives at its start. */
 export interface KeeperOptions extends HealthOptions {
   readonly transport: TransportSettings;
+  /** The certificates that the main thread trusts, if a broker has TLS. Each thread has its own. */
+  readonly certificates?: string[];
   /**
    * How long a job keeps its lease after its timeout. The keeper then *abandons* it: the job fails, although its
    * handler is still running. This is infinite with child processes, which are killed instead.

@@ -91,7 +91,7 @@ function callHandler(
   // if `start` calls the handler without `run`, and `succeed` then tests the result itself.
   let hasUnusedGenerator: boolean | undefined;
   const succeed = (result: unknown) => {
-    if (isDirect && interruptIfTold(job)) return fail(job.attemptSignal.reason);
+    if (isDirect && (interruptIfTold(job) || hasGivenUp(job, result))) return fail(job.attemptSignal.reason);
     if (hasUnusedGenerator ?? isGeneratorObject(result)) return fail(new TypeError(neverRan('the handler')));
     job.hasEnded = true;
     if (!job.emitted && !job.batch) return end(complete(result));
@@ -138,7 +138,7 @@ async function callWatched(job: Attempt, handler: Handler): Promise<unknown> {
     if (!isPostpone(error)) interruptIfTold(job);
     throw error;
   }
-  if (interruptIfTold(job)) job.attemptSignal.throwIfAborted();
+  if (interruptIfTold(job) || hasGivenUp(job, result)) job.attemptSignal.throwIfAborted();
   return result;
 }
 
@@ -146,4 +146,12 @@ function interruptIfTold(job: Attempt): boolean {
   const reason = job.awareness?.isTold && job.unfinishedBy;
   if (reason) job.interrupt(reason);
   return Boolean(reason);
+}
+
+/** Interrupts a cancelled job if its handler was told so, and has returned no value. */
+function hasGivenUp(job: Attempt, result: unknown): boolean {
+  if (job.stopReason !== 'cancelled' || result != null || job.batch) return false;
+  const isTold = job.hasSeenCancellation ?? job.awareness?.isTold ?? false;
+  if (isTold) job.interrupt('cancelled');
+  return isTold;
 }

@@ -63,6 +63,22 @@ def commit_with_a_failing_send() -> None:
     emit("end")
 
 
+def commit_behind_a_failing_callback() -> None:
+    from .tasks import query
+    try:
+        with transaction.atomic():
+            transaction.on_commit(lambda: 1 / 0)
+            query.enqueue("sent")
+    except ZeroDivisionError:
+        emit("raised")
+
+
+def commit_one() -> None:
+    from .tasks import query
+    with transaction.atomic():
+        query.enqueue("sent")
+
+
 def commit_many() -> None:
     from .tasks import app, query
 

@@ -9,7 +9,8 @@ ROOT_URLCONF = "blog.web"
 INSTALLED_APPS = ["queen_broker.django", "blog", "django.contrib.contenttypes"]
 DATABASES = {"default": {
     "ENGINE": "django.db.backends.postgresql", "HOST": SETTINGS["database"]["host"],
-    "NAME": "queen", "USER": "queen", "CONN_MAX_AGE": 0 if "pool" in SETTINGS else None,
+    "NAME": SETTINGS["database"]["dbname"], "USER": "queen",
+    "CONN_MAX_AGE": 0 if "pool" in SETTINGS else None,
     "OPTIONS": {"pool": SETTINGS["pool"]} if "pool" in SETTINGS else {},
 }}
 QUEEN = {"NAME": SETTINGS["queue"], **SETTINGS.get("queen", {})}

@@ -76,8 +76,8 @@ class Children:
     dead: int
     cancelled: int
     removed: int
-    _read: Callable[[int], Awaitable[Any]] = field(repr=False, compare=False)
-    """Requests the page of outcomes that follows an index from the broker."""
+    _read: Callable[[int, str], Awaitable[Any]] = field(repr=False, compare=False)
+    """Requests the page of outcomes that follows an index, of one state unless that is empty."""
 
     @property
     def failed(self) -> int:
@@ -98,9 +98,9 @@ class Children:
             for each in page:
                 yield each
 
-    async def _page(self, after: int) -> tuple[list[ChildOutcome], int | None]:
+    async def _page(self, after: int, state: str = "") -> tuple[list[ChildOutcome], int | None]:
         """Returns the outcomes after an index, and the index for the next page or None."""
-        page = await self._read(after)
+        page = await self._read(after, state)
         return [ChildOutcome(each["index"], each["queue"], each["jobId"], each["outcome"],
                              each.get("result"), each.get("error"))
                 for each in page["children"]], page["next"]
@@ -120,12 +120,16 @@ def to_error(name: str, child: ChildOutcome) -> BaseException | None:
     return ChildFailedError(f"{text}: {child.error}" if child.error else text, child.state)
 
 
-def to_count_error(name: str, done: Children) -> ChildFailedError:
+async def to_count_error(name: str, done: Children) -> ChildFailedError:
     """Returns the error that `children` raises if some have not completed."""
     state = "dead" if done.dead else "cancelled" if done.cancelled else "removed"
+    page, _ = await done._page(after=-1, state=state)
+    first = ""
+    if child := next((each for each in page if each.state == state), None):
+        first = f"; {child.job_id} is {state}" + (f": {child.error}" if child.error else "")
     return ChildFailedError(
         f"{done.failed} of the {done.total} children of step {name} have not completed; retry the "
-        "job with `children`, or pass allow_failures=True to go on without them", state)
+        f"job with `children`, or pass allow_failures=True to go on without them{first}", state)
 
 
 async def create(
@@ -161,7 +165,7 @@ async def create(
         try:
             response = await journal.response(request)
         except StepError as error:
-            if str(error).endswith(" is in use"):  # a job id; that depends on other jobs
+            if request.result().get("code") == "job_id_in_use":  # that depends on other jobs
                 raise
             if not request.result().get("tooLarge") or not (half := len(items) // 2):
                 raise InvalidList(f"cannot create the children of {name}: {error}") from None

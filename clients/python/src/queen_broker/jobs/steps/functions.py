@@ -8,7 +8,7 @@ its value can still be saved.
 import asyncio
 import inspect
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from typing import Any
 
 from ...base.asyncio_internals import awaited_thread
@@ -19,6 +19,7 @@ from ..interruption import new_event
 from ..tracing import step_span
 from .job_protocol import StepJob
 from .journal import Journal
+from .misuse import require_awaited
 from .replay import Replay
 from .states import ENCLOSING, Attempt, Operation
 
@@ -116,10 +117,12 @@ class Functions:
 
     def check_value(self, step: Operation, value: object) -> None:
         """Raises if a function has returned although it may not have done its work."""
-        if inspect.iscoroutine(value) and not step.task:
+        if isinstance(value, Coroutine) and not step.task:
             value.close()
             raise StepError(f"step {step.name} has returned a coroutine, which a plain handler "
                             "cannot run; make the handler async, and use step_async")
+        if self._job._unawaited:
+            require_awaited(self._job)
         if is_unfinished(value):
             raise StepError(never_ran(f"step {step.name}"))
         if (timeout := step.timeout_error or step.overrun) and self._is_told(step):

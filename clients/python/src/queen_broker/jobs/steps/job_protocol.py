@@ -33,6 +33,8 @@ class StepJob(TracedJob, Protocol):
     """Why the job has been asked to stop, by `_stop` or `_interrupt`."""
     _saw_stop: bool
     _got_stop: bool
+    _unawaited: str | None
+    _attempt: Any
     _settings: QueueSettings
     _resets: Resets
     """How often the job has been restarted, and how often a retry has forgotten each step."""

@@ -10,6 +10,7 @@ from typing import NoReturn
 from ...errors import CodeError, Unwind
 from ..interruption import IN_MIDDLEWARE
 from .branches import Branches
+from .job_protocol import StepJob
 from .journal import Journal
 from .replay import Replay
 from .states import Attempt, Branch, Halt, Operation
@@ -19,6 +20,16 @@ def await_correction(attempt: Attempt, text: str) -> NoReturn:
     """Halts the attempt for an error in its code, and unwinds the caller."""
     attempt.halt(Halt("miscoded", CodeError(text)))
     raise Unwind(text)
+
+
+def require_awaited(job: StepJob) -> None:
+    """Ends the attempt if its handler has dropped the call of an async method; see `unawaited`."""
+    attempt = job._attempt
+    if job._unawaited and not (job._interruption or attempt and attempt.halted):
+        text = f"{job._unawaited}() was called and never awaited, so it has had no effect"
+        if attempt and attempt.handler.is_workflow:
+            await_correction(attempt, text)
+        raise RuntimeError(text)
 
 
 class Misuses:

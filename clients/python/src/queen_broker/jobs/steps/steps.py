@@ -37,7 +37,7 @@ from .failures import rebuild
 from .functions import Detached, Functions
 from .job_protocol import StepJob
 from .journal import MAX_NAMES, Journal
-from .misuse import Misuses, await_correction
+from .misuse import Misuses, await_correction, require_awaited
 from .owned import OwnedChildren
 from .race_names import to_parent
 from .races import Races
@@ -133,6 +133,10 @@ class Steps:
         backoff: Backoff = NO_OPTIONS.backoff, timeout: Duration | None = None,
     ) -> Any:
         """Runs or replays a step, and returns its value. The arguments are those of `Job.step`."""
+        if not callable(function):  # its effect has happened, and each retry would repeat it
+            self._misuses.fail(StepError(
+                f"step {name} needs a function, but has a value of type {type(function).__name__}; "
+                "put lambda: before the call"), name)
         try:
             options = to_step_options(retries, backoff, timeout)
         except ValueError as error:
@@ -215,7 +219,7 @@ class Steps:
         """
         done, entry = await self._fan_out(name, calls, options)
         if done.failed and options.requires_all and entry.get("requiresAll"):
-            self._raise_for_child(name, children.to_count_error(name, done))
+            self._raise_for_child(name, await children.to_count_error(name, done))
         return done
 
     async def _fan_out(self, name: str, calls: Any, options: JoinOptions) -> tuple[Children, Any]:
@@ -242,10 +246,10 @@ class Steps:
         total, completed, dead, cancelled, removed = map(entry["value"].get, children.COUNTS)
         path = f"children?{urlencode({'name': name, 'limit': 100})}&after="
 
-        async def read(after: int) -> Any:
+        async def read(after: int, state: str) -> Any:
             if child := self.journal.only_children.pop(name, None):  # the handler may change it
                 return {"children": [child], "next": None}
-            return await self._request("read", f"{path}{after}")
+            return await self._request("read", f"{path}{after}{state and f'&outcome={state}'}")
 
         return Children(total, completed, dead, cancelled, removed, read), entry
 
@@ -255,6 +259,7 @@ class Steps:
         raise error
 
     async def continue_with(self, args: dict[str, object]) -> NoReturn:
+        require_awaited(self._job)
         await continue_with(self._job, self._attempt.handler, self.journal, self.replay,
                             self.branches.reached, args)
 
@@ -373,6 +378,7 @@ class Steps:
         if self._job._interruption:
             self._attempt.enter("closed")
             raise Unwind(f"{self._job} must stop: {self._job._interruption}")
+        require_awaited(self._job)
         try:
             check_name("the name of a step", name)
         except ValueError as error:

@@ -50,6 +50,7 @@ class Fetcher:
     ) -> None:
         self.has_started = False
         """Whether the queue's settings have been read and checked, so that pops can begin."""
+        self._is_rejected = False
         self._shared = shared
         self._state = shared.state
         self._pool = pool
@@ -75,6 +76,11 @@ class Fetcher:
         pool.acks.requests.pop_must_wait = self._has_steps_to_save
         pool.acks.may_gather = self._may_delay_acks
 
+    @property
+    def takes_jobs(self) -> bool:
+        """False until it has started, and while the broker rejects its pops."""
+        return self.has_started and not self._is_rejected
+
     async def run(self) -> None:
         """Pops until the worker stops."""
         state, drain = self._state, self._drain
@@ -91,6 +97,7 @@ class Fetcher:
             except QueenError as error:
                 if drain:  # a drain would otherwise wait for ever for an empty pop
                     raise
+                self._is_rejected = True
                 log.error("cannot pop from queue %s: %s", self._queue, error)
                 self._scheduler.note_backlog(has_backlog=False)
                 await asyncio.sleep(_ERROR_PAUSE)
@@ -182,7 +189,7 @@ class Fetcher:
                 expect="messages", wait=wait, on_headers=self._note_response,
                 must_wait=self._has_steps_to_save,
                 read=_with_text if subscription.has_batches else None) or {}
-        self._lacks_group = False
+        self._lacks_group = self._is_rejected = False
         if self._drain and not response:  # no more jobs will come to fill a batch
             self._pool.batches.flush()
             self._scheduler.fill()

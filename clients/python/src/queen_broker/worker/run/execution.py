@@ -16,10 +16,12 @@ from typing import Any
 from ...base.background import complete
 from ...base.greenlets import running_loop
 from ...errors import Postpone, Unwind, decisive, drop_tracebacks
+from ...jobs.current import CURRENT_JOB
 from ...jobs.generators import is_unfinished, never_ran
 from ...jobs.interruption import IN_MIDDLEWARE
-from ...jobs.job import CURRENT_JOB, Handler, Job
+from ...jobs.job import Handler, Job
 from ...jobs.middleware import RunHooks, around
+from ...jobs.steps.misuse import require_awaited
 from ...jobs.steps.states import ATTEMPT, Attempt, Link
 from ..report.outcome import RELEASED, UNDECRYPTABLE, Outcome, miscoded
 from .at_most_once import run_at_most_once
@@ -160,9 +162,19 @@ class Execution:
             if not isinstance(decisive(error), Postpone):
                 self._interrupt_if_told()
             raise
-        if self.job._stopping and self._interrupt_if_told():
+        if self.job._stopping and (self._interrupt_if_told() or self._has_given_up(result)):
             raise Unwind(f"{self.job} must stop: {self.job._interruption}")
+        if self.job._unawaited:
+            require_awaited(self.job)
         return result
+
+    def _has_given_up(self, result: object) -> bool:
+        """Interrupts a cancelled job if its handler was told so, and has returned no value."""
+        job = self.job
+        is_told = job._saw_cancellation or job._got_stop and job._stopping == "cancelled"
+        if has_given_up := is_told and result is None and not job.batch:
+            job._interrupt("cancelled")
+        return has_given_up
 
     def _interrupt_if_told(self) -> bool:
         """Interrupts the job if its handler, which has just ended, was told to stop."""

@@ -15,7 +15,8 @@ from functools import partial
 from typing import Any
 
 from ...jobs.context import with_active_locale
-from ...jobs.job import CURRENT_JOB, Job
+from ...jobs.current import running_job
+from ...jobs.job import Job
 
 
 class ExecutorCalls:
@@ -40,7 +41,7 @@ class ExecutorCalls:
     def __call__(
         self, executor: Executor | None, func: Callable[..., Any], *args: Any
     ) -> asyncio.Future[Any]:
-        job = CURRENT_JOB.get(None)
+        job = running_job()
         # All jobs share the default executor's threads, so the function takes its job's Django
         # language and time zone along.
         if job is not None and executor is None:

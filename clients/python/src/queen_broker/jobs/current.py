@@ -1,0 +1,38 @@
+"""The job whose handler has led to the current call."""
+import sys
+import threading
+from contextvars import ContextVar
+from typing import TYPE_CHECKING
+
+from ..base.private_names import warn_of_change
+
+if TYPE_CHECKING:
+    from .job import Job
+
+CURRENT_JOB: ContextVar["Job | None"] = ContextVar("queen_broker.job", default=None)
+"""Read it with `running_job`."""
+
+_INHERITS = bool(getattr(sys.flags, "thread_inherit_context", False))
+_PROBE = ContextVar[None]("queen_broker.probe")
+
+
+def running_job() -> "Job | None":
+    """Returns None outside a handler, and in a thread that has only inherited its context.
+
+    Python without the GIL gives a new thread the context of its creator. The thread of a pool would
+    then keep its first job, whatever it does for others.
+    """
+    job = CURRENT_JOB.get()
+    return None if job and _INHERITS and _is_in_first_context() else job
+
+
+def _is_in_first_context() -> bool:
+    """Whether the caller has the context with which its thread was started."""
+    thread = threading.current_thread()
+    if not hasattr(thread, "_context"):
+        warn_of_change("Thread._context", "a thread keeps the job that has started it")
+    token = _PROBE.set(None)
+    try:
+        return _PROBE in (getattr(thread, "_context", None) or ())
+    finally:
+        _PROBE.reset(token)

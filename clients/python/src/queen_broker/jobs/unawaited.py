@@ -1,0 +1,87 @@
+"""Notices a call of an async method that a handler has not awaited.
+
+Python only warns of that, and the job would go on without its wait, its step or its mail.
+"""
+import inspect
+from collections.abc import Callable, Coroutine, Generator
+from functools import update_wrapper
+from types import FunctionType, MethodType
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from .current import running_job
+from .steps.states import BRANCH, ENCLOSING
+
+if TYPE_CHECKING:
+    from .job import Job
+
+Class = TypeVar("Class", bound=type)
+
+
+def watched(cls: Class) -> Class:
+    """Watches the calls that jobs make of a class's public async methods."""
+    for name, method in list(vars(cls).items()):
+        if inspect.iscoroutinefunction(method) and not name.startswith("_"):
+            setattr(cls, name, _Method(method))
+    return cls
+
+
+class _Method:
+    """Passes for the async function that it wraps, as `inspect` and mocks see it.
+
+    An async function could not do the watching, because none of its code runs before the `await`.
+    """
+
+    def __init__(self, function: Callable[..., Coroutine[Any, Any, Any]]) -> None:
+        self._function = function
+        update_wrapper(self, function)
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        return FunctionType
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._function, name)
+
+    def __get__(self, instance: object, owner: type | None = None) -> Any:
+        return self._function if instance is None else MethodType(self, instance)
+
+    def __call__(self, /, *args: Any, **kwargs: Any) -> Coroutine[Any, Any, Any]:
+        coroutine = self._function(*args, **kwargs)
+        return _Call(coroutine, job) if (job := running_job()) else coroutine
+
+
+class _Call(Coroutine[Any, Any, Any]):
+    """A coroutine that tells its job if it is destroyed before anything has used it."""
+
+    def __init__(self, coroutine: Any, job: "Job") -> None:
+        self._coroutine = coroutine
+        self._job: Job | None = job
+        self._step, self._branch = ENCLOSING.get(), BRANCH.get()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._coroutine, name)
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        steps: Generator[Any, None, Any] = self._used().__await__()
+        return steps
+
+    def send(self, value: Any) -> Any:
+        return self._used().send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._used().throw(*error)
+
+    def close(self) -> None:
+        self._used().close()
+
+    def __del__(self) -> None:
+        """It takes no lock, because the garbage collector may call it anywhere."""
+        # A step that has failed and the loser of a race may not have got to their `await`.
+        if not self._job or self._step and self._step.error:
+            return
+        if not (self._branch and any(each.is_withdrawn for each in self._branch.with_outer())):
+            self._job._unawaited = self._coroutine.__qualname__
+
+    def _used(self) -> Any:
+        self._job = None
+        return self._coroutine
