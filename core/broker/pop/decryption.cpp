@@ -1,5 +1,6 @@
 #include "broker/pop/decryption.hpp"
 
+#include "base/await.hpp"
 #include "base/json/json.hpp"
 #include "base/text/formatted.hpp"
 #include "base/text/text.hpp"
@@ -8,6 +9,7 @@
 #include "store/database.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 namespace queen::broker {
 namespace {
@@ -195,9 +197,14 @@ bool decrypt_batches(PopState& pop) {
 
 Task<Result<void>> settle_batches(PopState& pop) {
     const bool sweeps_next = std::ranges::all_of(pop.partitions, is_shared_and_unreadable);
-    Result<void> all;
+    // They run together, so that the acks of many partitions share their statements.
+    std::vector<Task<Result<void>>> tasks;
     for (ClaimedPartition& batch : pop.partitions) {
-        auto settled = co_await settle_batch(pop, batch);
+        tasks.push_back(settle_batch(pop, batch));
+    }
+    auto results = co_await when_all(std::move(tasks));
+    Result<void> all;
+    for (auto&& [batch, settled] : std::views::zip(pop.partitions, results)) {
         if (!settled) {
             batch.segments.clear();
             all = std::move(settled);

@@ -71,6 +71,14 @@ class MissingKey(Case):
         self.assertEqual(column(pop(queue, "batch=1&wait=true&timeout=60000", None)[1], "data"), ["last"])
         self.assertLess(sum(n for name, n in (other.statements() - before).items() if name.startswith("pop")), 100)
 
+    def test_single_pops_pass_thousands_of_partitions_with_few_statements(self):
+        queue = Queue(broker, encryptionEnabled=True)
+        broker.post("/push", items=[queue.item(None, partition=f"k{n}") for n in range(2000)])
+        push(queue, "last")
+        before = other.statements()
+        eventually(lambda: pop(queue, "batch=1&wait=true&timeout=60000", None)[0] == 200)
+        self.assertLess(sum(n for name, n in (other.statements() - before).items() if name.startswith("ack")), 500)
+
     def test_a_broker_that_starts_with_the_key_brings_them_back(self):
         queue = Queue(broker, encryptionEnabled=True, maxDeliveries=1)
         broker.post("/push", items=[queue.item(None)] * 5000)
