@@ -96,7 +96,9 @@ class Plugins(Scenario):
                 list(pool.map(lambda _: self.poll(), range(20)))
                 return self.messages_of("source_late")
 
-            self.assertIn("The source is vendor.", eventually(is_late)[0])
+            [message] = eventually(is_late)
+        self.assertIn("The source is vendor.", message)
+        self.assertIn("in peek()", message)
         eventually(lambda: self.vendor()["process"] == "running")
         self.assertEqual(self.vendor()["faults"].get("died", 0), 0)
 
