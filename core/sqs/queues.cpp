@@ -102,7 +102,7 @@ Task<ApiResult<void>> Queues::update(std::string_view tenant, QueuePtr queue,
 
 Task<Result<bool>> Queues::remove(std::string_view tenant, std::string_view name) {
     // A full disk rejects this, and must not fail the delete that frees it.
-    co_await broker::keep_deleted(engine_, tenant, name);
+    std::ignore = co_await broker::keep_deleted(engine_, tenant, name);
     auto existed = co_await broker::delete_queue(engine_, tenant, name);
     forget(tenant, name);
     co_return existed;

@@ -151,7 +151,8 @@ Task<Result<BulkResult>> run_retries(Engine& engine, const JobPage& page) {
 
 Task<Report> report_tasks(Engine& engine, std::string_view tenant, OptionalText queue,
                           std::int32_t minutes) {
-    co_await engine.events.report(); // without it, the report only lacks the last few seconds
+    // Without it, the report only lacks the last few seconds.
+    std::ignore = co_await engine.events.report();
     co_return co_await engine.database.run(kReportTasks(tenant, queue, minutes));
 }
 

@@ -89,7 +89,8 @@ Task<> Scheduler::run(std::stop_token stop) {
 
 Task<> Scheduler::poll(Entry& task, std::stop_token stop) {
     while (!stop.stop_requested()) {
-        co_await run_if_due(task, stop); // the next poll retries a failed statement
+        // The next poll retries a failed statement.
+        std::ignore = co_await run_if_due(task, stop);
         const SteadyTime earliest = clock_.now() + poll_interval(task.period);
         if (options_.probe != nullptr && task.registered) {
             co_await options_.probe->wait_for(task.name, stop);

@@ -83,7 +83,7 @@ Task<SteadyTime> ClusterRoutes::run_round() {
     if (!has_left_) {
         const auto table = with_.sources.table();
         if (now >= next_report_) {
-            co_await report(table);
+            std::ignore = co_await report(table);
         }
         const auto exchanged = co_await splits_.run_round(table);
         if (!exchanged && errors_.allow("splits", now)) {
@@ -113,7 +113,7 @@ Task<Result<void>> ClusterRoutes::leave() {
 Task<Result<bool>> ClusterRoutes::lift(std::string stop) {
     const auto turn = co_await turn_.lock();
     QUEEN_TRY(const bool lifted, lift_stop(with_.database, std::move(stop)));
-    co_await splits_.run_round(with_.sources.table());
+    std::ignore = co_await splits_.run_round(with_.sources.table());
     co_return lifted;
 }
 

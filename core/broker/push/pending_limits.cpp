@@ -67,7 +67,7 @@ Task<Result<void>> PendingLimits::refresh() {
 
 Task<Result<void>> PendingLimits::admit(const PushRequest& request) {
     std::vector<std::string> keys;
-    co_await count(activate(request, keys));
+    std::ignore = co_await count(activate(request, keys));
     const std::lock_guard lock(mutex_);
     for (const std::string& key : keys) {
         if (const auto found = queues_.find(key); found != queues_.end() && found->second.full) {

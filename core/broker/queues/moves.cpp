@@ -164,7 +164,8 @@ Task<Result<void>> Moves::adopt() {
 Task<> Moves::run(Move move) {
     const auto result = co_await move_all(move);
     if (!result && result.error().code == Errc::conflict) {
-        co_await engine_.database.run(kUpdate(move.id, 0, "failed", result.error().message));
+        std::ignore =
+            co_await engine_.database.run(kUpdate(move.id, 0, "failed", result.error().message));
     }
 }
 

@@ -82,7 +82,7 @@ TaskCounts task_counts_of(const metrics::TaskTable::Line& line) {
 
 Task<> EventReporter::run(std::stop_token stop) {
     const auto round = [](EventReporter* self) -> Task<SteadyTime> {
-        co_await self->report();
+        std::ignore = co_await self->report();
         co_return self->with_.clock.now() + kInterval;
     };
     return repeat_until_stopped(with_.ticker, with_.workers, with_.clock,

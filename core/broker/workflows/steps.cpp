@@ -124,7 +124,7 @@ public:
         for (std::size_t i = 0; i < requests_.size(); ++i) {
             if (requests_[i].kind == "attempt" && requests_[i].name != kStartRecord &&
                 results_[i].status == "saved") {
-                co_await count_failure(requests_[i]);
+                std::ignore = co_await count_failure(requests_[i]);
             }
         }
         co_return std::move(results_);

@@ -153,7 +153,7 @@ Response delete_queue(Call& call) {
     // rejects keep_deleted, which must not fail the deletion.
     QUEEN_TRY(const auto record, broker::read_queue_record(call.engine(), call.tenant(), queue));
     if (record && record->version > 0) {
-        co_await broker::keep_deleted(call.engine(), call.tenant(), queue);
+        std::ignore = co_await broker::keep_deleted(call.engine(), call.tenant(), queue);
     }
     QUEEN_TRY(const bool existed, broker::delete_queue(call.engine(), call.tenant(), queue));
     std::string body;

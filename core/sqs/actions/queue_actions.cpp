@@ -316,8 +316,8 @@ Response delete_queue(Call& call) {
     if (call.cooldown.count() > 0) {
         // A full disk rejects the key, and must not fail the delete that frees it.
         const Value nothing;
-        co_await put_state(call.engine, call.tenant, deletion_key(call.queue->name), nothing,
-                           call.cooldown);
+        std::ignore = co_await put_state(call.engine, call.tenant, deletion_key(call.queue->name),
+                                         nothing, call.cooldown);
     }
     co_return Value{};
 }

@@ -72,8 +72,7 @@ Task<> extend_later_deliveries(Call& call, const broker::AckRequest& first,
     }
 }
 
-template <AckStatus status>
-Task<ApiResult<Results>> acknowledge(Call& call, Entries entries) {
+Task<ApiResult<Results>> acknowledge(Call& call, Entries entries, AckStatus status) {
     QUEEN_CHECK(call.queue->check_receivable());
     broker::AckRequest request{call.tenant, std::string(kQueueModeGroup), {}};
     Results results(entries.all.size());
@@ -100,8 +99,13 @@ Task<ApiResult<Results>> acknowledge(Call& call, Entries entries) {
     co_return results;
 }
 
-constexpr EntriesHandler kDelete = acknowledge<AckStatus::completed>;
-constexpr EntriesHandler kChange = acknowledge<AckStatus::extend>;
+template <AckStatus status>
+Task<ApiResult<Results>> acknowledge_as(Call& call, Entries entries) {
+    return acknowledge(call, std::move(entries), status);
+}
+
+constexpr EntriesHandler kDelete = acknowledge_as<AckStatus::completed>;
+constexpr EntriesHandler kChange = acknowledge_as<AckStatus::extend>;
 constexpr auto kLevel = auth::Level::consume;
 
 constexpr Action kReceiptActions[] = {

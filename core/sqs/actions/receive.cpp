@@ -214,7 +214,8 @@ Task<> record_attempt(Call& call, const Options& options, const std::vector<Rece
         entry.add_string("group", message.group);
         entry.add_number("attempt", message.attempt);
     }
-    co_await put_state(call.engine, call.tenant, options.attempt_key, record, kDeduplicationWindow);
+    std::ignore = co_await put_state(call.engine, call.tenant, options.attempt_key, record,
+                                     kDeduplicationWindow);
 }
 
 /// The messages of an earlier receive with the same attempt id, if all are still in flight.
