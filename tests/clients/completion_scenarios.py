@@ -45,6 +45,10 @@ DROPPING = {"python": """
     async def in_step():
         await current_job().step_async("mail", lambda: mail.enqueue_async() and None)
 
+    @app.workflow(queue=queue)
+    async def gathering():
+        asyncio.gather(current_job().step_async("charge", lambda: emit("charged")))
+
     @app.task(queue=queue, track=True, retries=0)
     async def in_task():
         mail.enqueue_async()
@@ -54,6 +58,11 @@ DROPPING = {"python": """
         job = current_job()
         later = [job.sleep_async("nap", 0.01), job.step_async("after", lambda: 1)]
         job.step_async("unwanted", lambda: 2).close()
+        try:
+            for each in job.step_async("declined", lambda: 1 / 0), job.sleep_async("never", "1d"):
+                await each
+        except Exception:
+            pass
         return [await each for each in later][-1]
 """, "typescript": """
     app.workflow('early', { queue }, ({ count }, job) => {
@@ -62,6 +71,11 @@ DROPPING = {"python": """
         await job.sleep(`trial ${n}`, '14d');
         await job.step(`charge ${n}`, () => emit('charged'));
       });
+    });
+    app.workflow('decided', { queue }, async (_, job) => {
+      const early = job.step('early', () => 1);
+      await job.sleep('pause', 300);
+      return Promise.race([early, job.sleep('deadline', '1d')]);
     });
     app.workflow('correct', { queue }, async (_, job) => {
       const winner = await Promise.race([job.step('fast', () => 1), job.sleep('a', '1d'),
@@ -159,7 +173,12 @@ class Completion(ModuleScenario):
         self.enqueue("correct", "correct")
         self.assertEqual(self.finished("correct")["result"], 1)
         self.assertEqual(self.events.find("charged"), [])
-        if LANGUAGE == "python":
+        if LANGUAGE == "typescript":
+            self.enqueue("decided", "decided")
+            self.assertEqual(self.finished("decided")["result"], 1)
+        else:
+            self.enqueue("gathering", "gathering")
+            self.assertRegex(self.error_of("gathering"), "CodeError.*never awaited")
             for task in "in_step", "in_task":
                 self.enqueue(task, task)
                 self.assertIn("Task.enqueue_async() was called and never awaited",

@@ -6,8 +6,9 @@ import unittest
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from datetime import date
+from datetime import date, datetime
 from typing import Any
+from zoneinfo import ZoneInfo
 
 import botocore.exceptions
 import requests
@@ -38,6 +39,19 @@ class Draw:
 
     def __post_init__(self) -> None:
         self.number = uuid.uuid4().int
+
+
+@dataclass
+class Prefixed:
+    id: str = field(default_factory=lambda: uuid.uuid4().hex)
+
+    def __post_init__(self) -> None:
+        self.id = f"ord_{self.id}"
+
+
+@dataclass
+class Local:
+    at: datetime = field(default_factory=lambda: datetime.now(ZoneInfo("Europe/Rome")))
 
 
 class StepValues(unittest.TestCase):
@@ -181,3 +195,17 @@ class StepValues(unittest.TestCase):
         with self.assertLogs("queen_broker", "WARNING") as logs:
             self.result(flow, {}, {"number": 1})
         self.assertIn("convert differently each time (random)", logs.output[-1])
+
+    def test_a_generated_default_that_a_step_cannot_keep_is_left_alone(self) -> None:
+        def prefixed(order: Prefixed) -> int:
+            return order.id.count("ord_")
+
+        def local(event: Local) -> str:
+            return str(event.at.tzinfo)
+
+        def many(orders: list[Order]) -> int:
+            return len(orders)
+
+        results = [self.result(prefixed, {}), self.result(local, {}),
+                   self.result(many, [{}] * 20_000)]
+        self.assertEqual(results, [1, "Europe/Rome", 20_000])

@@ -37,6 +37,15 @@ function caught(options, read) {
 }
 
 export default function () {
+  it('transforms a generated default once, and takes more of them than a step could hold', async () => {
+    const id = z.string().default(randomUUID);
+    const schema = z.object({ order: id.transform((each) => `ord_${each}`), rows: z.array(z.object({ id })) });
+    for (const length of [0, 20_000]) {
+      const { result } = await run({ schema }, ({ order }) => order, { rows: Array(length).fill({}) });
+      assert.match(result, /^ord_[-0-9a-f]{36}$/);
+    }
+  });
+
   it('restores the numbers of a step that are not finite', async () => {
     const { result } = await run({}, async (_, job) => {
       const { limits } = await job.step('limits', () => ({ limits: [Infinity, null, -Infinity, NaN] }));

@@ -1,7 +1,7 @@
 // Finds the defaults that a schema generates, such as a random id, and puts them back. A workflow saves them as its first
 // step, so that every attempt sees the same arguments.
-import { isDeepStrictEqual } from 'node:util';
 import { isRecord } from '../base/options.js';
+import { MAX_STEP_BYTES } from '../protocol/steps.js';
 
 /** The name of that step. */
 export const DEFAULTS = '$defaults';
@@ -27,7 +27,19 @@ export function filled(given: unknown, converted: unknown, path: Default[0] = []
 
 /** Returns those of `first` that a second conversion has not repeated, or that may be the present. */
 export function generated(first: Default[], second: Default[]): Default[] {
-  return first.filter((each) => mayBeTime(each[1]) || !second.some((other) => isDeepStrictEqual(each, other)));
+  const repeated = textsOf(second);
+  return first.filter((each) => mayBeTime(each[1]) || !repeated.has(JSON.stringify(each)));
+}
+
+/** Returns those of `saved` that a conversion has left as they were, if a step can hold them. */
+export function restored(saved: Default[], converted: Default[]): Default[] {
+  const unchanged = textsOf(converted);
+  const kept = saved.filter((each) => unchanged.has(JSON.stringify(each)));
+  return Buffer.byteLength(JSON.stringify(kept)) <= MAX_STEP_BYTES ? kept : [];
+}
+
+function textsOf(defaults: Default[]): Set<string> {
+  return new Set(defaults.map((each) => JSON.stringify(each)));
 }
 
 /** Returns a copy of the arguments with those of the defaults that they lack. */

@@ -8,7 +8,7 @@ import { inspect } from 'node:util';
 import { convert, type Schema } from '../base/arguments.js';
 import { ArgumentError } from '../base/errors.js';
 import type { Attempt } from './attempt.js';
-import { DEFAULTS, filled, generated, withDefaults, type Default } from './defaults.js';
+import { DEFAULTS, filled, generated, restored, withDefaults, type Default } from './defaults.js';
 import type { Envelope } from './task-queue.js';
 
 /** For how many woken jobs of each workflow a process compares two conversions. The number is a guess. */
@@ -72,8 +72,8 @@ async function generatedIn(task: string, schema: Schema, given: unknown, args: u
     const first = defaultsIn(args);
     if (first.length === 0) return [];
     const found = generated(first, defaultsIn(await convert(task, schema, structuredClone(given))));
-    if (found.length > 0) await convert(task, schema, withDefaults(given, found));
-    return found;
+    if (found.length === 0) return [];
+    return restored(found, defaultsIn(await convert(task, schema, withDefaults(given, found))));
   } catch {
     return []; // the values are not JSON, or are not valid as input
   }

@@ -8,6 +8,9 @@ from contextlib import suppress
 from copy import deepcopy
 from typing import Any
 
+from ..base.arguments import to_json
+from .steps.runner import MAX_VALUE
+
 DEFAULTS = "$defaults"
 """The name of that step. Its value is a list of paths, each with its JSON value."""
 
@@ -32,7 +35,16 @@ def filled(given: Any, converted: Any, path: tuple[str | int, ...] = ()) -> Iter
 
 def generated(first: list[Default], second: list[Default]) -> list[Default]:
     """Those of `first` that a second conversion has not repeated, or that may be the present."""
-    return [each for each in first if each not in second or _may_be_time(each[1])]
+    repeated = {tuple(path): value for path, value in second}
+    return [(path, value) for path, value in first
+            if repeated.get(tuple(path)) != value or _may_be_time(value)]
+
+
+def restored(saved: list[Default], converted: list[Default]) -> list[Default]:
+    """Those of `saved` that a conversion has left as they were, if a step can hold them."""
+    values = {tuple(path): value for path, value in converted}
+    kept = [(path, value) for path, value in saved if values.get(tuple(path)) == value]
+    return kept if len(to_json(kept).encode(errors="replace")) <= MAX_VALUE else []
 
 
 def with_defaults(given: Any, defaults: Iterable[Default]) -> Any:

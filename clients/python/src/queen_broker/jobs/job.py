@@ -16,6 +16,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from functools import cached_property
 from typing import Any, NoReturn, TypeVar, overload
+from weakref import WeakSet
 
 from ..base.arguments import to_json
 from ..base.background import blocking
@@ -98,6 +99,10 @@ class Job:
     """Whether the handler or one of its steps has seen that the job is cancelled."""
     _unawaited: str | None = field(default=None, init=False, repr=False)
     """The name of an async method that the handler has called and dropped."""
+    _unstarted: "WeakSet[Any] | None" = field(default=None, init=False, repr=False)
+    """A workflow's calls of async methods, outside its steps, that nothing has started."""
+    _failures_seen: int = field(default=0, init=False, repr=False)
+    """How many steps and waits have raised in the handler."""
     result: Any = field(default=None, init=False, repr=False)
     """What the handler has returned, for middleware."""
     batch: Sequence["Job"] = field(default=(), init=False, repr=False)

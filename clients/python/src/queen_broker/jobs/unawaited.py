@@ -7,8 +7,10 @@ from collections.abc import Callable, Coroutine, Generator
 from functools import update_wrapper
 from types import FunctionType, MethodType
 from typing import TYPE_CHECKING, Any, TypeVar
+from weakref import WeakSet
 
 from .current import running_job
+from .interruption import IN_MIDDLEWARE
 from .steps.states import BRANCH, ENCLOSING
 
 if TYPE_CHECKING:
@@ -57,6 +59,12 @@ class _Call(Coroutine[Any, Any, Any]):
         self._coroutine = coroutine
         self._job: Job | None = job
         self._step, self._branch = ENCLOSING.get(), BRANCH.get()
+        self._failures_seen = job._failures_seen
+        is_workflow = job._attempt and job._attempt.handler.is_workflow
+        if is_workflow and not self._step and not IN_MIDDLEWARE.get():
+            if job._unstarted is None:
+                job._unstarted = WeakSet()
+            job._unstarted.add(self)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._coroutine, name)
@@ -74,13 +82,16 @@ class _Call(Coroutine[Any, Any, Any]):
     def close(self) -> None:
         self._used().close()
 
-    def __del__(self) -> None:
+    def report(self) -> None:
         """It takes no lock, because the garbage collector may call it anywhere."""
-        # A step that has failed and the loser of a race may not have got to their `await`.
-        if not self._job or self._step and self._step.error:
+        # A failure, or the end of a race, may have kept the code from its `await`.
+        job = self._job
+        if not job or job._failures_seen > self._failures_seen or self._step and self._step.error:
             return
         if not (self._branch and any(each.is_withdrawn for each in self._branch.with_outer())):
-            self._job._unawaited = self._coroutine.__qualname__
+            job._unawaited = self._coroutine.__qualname__
+
+    __del__ = report
 
     def _used(self) -> Any:
         self._job = None

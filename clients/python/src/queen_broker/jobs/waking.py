@@ -14,8 +14,9 @@ from typing import Any
 
 from ..base.arguments import Signature, to_json
 from ..base.greenlets import running_loop
+from ..base.round_trip import RoundTrip
 from ..errors import ArgumentError
-from .defaults import DEFAULTS, Default, filled, generated, with_defaults
+from .defaults import DEFAULTS, Default, filled, generated, restored, with_defaults
 from .job import Job
 from .steps.misuse import await_correction
 
@@ -75,8 +76,9 @@ class Arguments:
         with suppress(Exception):  # the values are not JSON, or are not valid as input
             if arguments is not given and (first := defaults_in(arguments)):
                 if found := generated(first, defaults_in(self._signature.arguments(given))):
-                    self._signature.arguments(with_defaults(given, found))
-                    return found
+                    RoundTrip("", self._signature).check(arguments)  # JSON would lose a time zone
+                    again = self._signature.arguments(with_defaults(given, found))
+                    return restored(found, defaults_in(again))
         return []
 
     def _compared(self, job: Job, given: dict[str, Any], first: dict[str, Any]) -> dict[str, Any]:

@@ -108,7 +108,8 @@ export class Misuses {
     const open = [...this.#replay.operations].filter(
       (each) => each.sort !== 'request' && !each.parent && !each.branch?.hasLost && !this.unawaited.has(each.name),
     );
-    this.#hasReturnedEarly = open.length > 0 && open.every((each) => this.#replay.isNew(each));
+    this.#hasReturnedEarly =
+      open.length > 0 && open.every((each) => this.#replay.isNew(each) && !this.unawaited.hasEarlierRival(each.name));
     if (open.length > 1 || open[0]?.sort !== 'step') this.checkLate(open[0]?.name);
   }
 

@@ -31,12 +31,19 @@ interface Dropped {
 /** The operations of one attempt that nothing has awaited, and that have not succeeded. */
 export class Unawaited {
   readonly #operations = new Map<string, Dropped>();
+  /** The operations that have begun since the handler last awaited one that had already ended. */
+  readonly #unrivalled = new Set<string>();
 
   /** The loser of a race does not count, because it was stopped before it could await its operation. */
   get first(): Dropped | undefined {
     return [...this.#operations.values()].find(
       ({ branch, isStep, failure }) => !branch?.hasLost && (!isStep || failure !== undefined),
     );
+  }
+
+  /** Whether an operation may have lost a `Promise.race` against one that had ended before it began. */
+  hasEarlierRival(name: string): boolean {
+    return !this.#unrivalled.has(name);
   }
 
   has(name: string): boolean {
@@ -46,9 +53,15 @@ export class Unawaited {
   /** Returns the promise for the handler. */
   watch<Value>(operation: Dropped, result: Promise<Value>): Promise<Value> {
     const watched = new Watched<Value>((resolve, reject) => void result.then(resolve, reject));
-    watched.catch(() => undefined); // the handler may await it after it has been rejected
+    let hasEnded = false;
+    const end = () => void (hasEnded = true);
+    watched.then(end, end); // the handler may await it after it has been rejected
     this.#operations.set(operation.name, operation);
-    watched.onAwait = () => this.#operations.delete(operation.name);
+    this.#unrivalled.add(operation.name);
+    watched.onAwait = () => {
+      this.#operations.delete(operation.name);
+      if (hasEnded) this.#unrivalled.clear();
+    };
     return watched;
   }
 

@@ -29,7 +29,7 @@ from .value_types import types_of
 log = logging.getLogger(f"{__package__}.steps")
 """The logger of `steps.steps`, which applications may have configured by that name."""
 
-_MAX_VALUE = 2**20  # bytes of a step's value; the broker's limit
+MAX_VALUE = 2**20  # bytes of a step's value; the broker's limit
 
 
 class StepOptions(NamedTuple):
@@ -211,7 +211,7 @@ class StepRunner:
         """Saves a value and sets the operation's entry. Halts the attempt if that fails."""
         journal, name, parent = self._journal, operation.name, operation.parent
         try:
-            text, types = to_stored(value, _MAX_VALUE), types_of(value)
+            text, types = to_stored(value, MAX_VALUE), types_of(value)
         except Exception as error:
             await self._save_unstorable(operation, describe(error), started_at)
         members = {"types": to_json(types)} if types else {}

@@ -531,10 +531,12 @@ class Steps:
             branch.has_taken = branch.is_handling = entry["kind"] in TAKEN
             branch.unused_take = operation.name if branch.has_taken else None
         if entry["kind"] == "failure":
+            self._job._failures_seen += 1
             operation.error = operation.error or rebuild(entry["value"])
             self.branches.failed.append(operation)
             raise operation.error
         if entry["kind"] == "timeout" and timeout:
+            self._job._failures_seen += 1
             self.branches.ended_at = operation.name
             raise StepTimeoutError(timeout)
         if operation.parent:  # a retry of the enclosing step needs the entry unchanged

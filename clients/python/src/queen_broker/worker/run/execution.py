@@ -164,6 +164,8 @@ class Execution:
             raise
         if self.job._stopping and (self._interrupt_if_told() or self._has_given_up(result)):
             raise Unwind(f"{self.job} must stop: {self.job._interruption}")
+        for call in tuple(self.job._unstarted or ()):  # as in a `gather` without `await`
+            call.report()
         if self.job._unawaited:
             require_awaited(self.job)
         return result
