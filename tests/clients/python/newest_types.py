@@ -1,39 +1,17 @@
-"""The types and the threads of the newest Pythons, and the fields of Pydantic 2."""
+"""The types and the threads of the newest Pythons."""
 import builtins
-import math
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
-from datetime import date, datetime
+from datetime import date
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, NamedTuple, TypedDict
 from unittest import TestCase, skipUnless
-from zoneinfo import ZoneInfo
 
-from pydantic import BaseModel, ConfigDict, Field
-
-from queen_broker import App, ValidationError, current_job
+from queen_broker import App, current_job
 from queen_broker.testing import capture
 
 if TYPE_CHECKING:
     from fractions import Fraction
-
-
-class Address(BaseModel):
-    city: str = "Rome"
-
-
-class FullAddress(Address):
-    street: str = "Via Appia"
-
-
-class Order(BaseModel):
-    model_config = ConfigDict(validate_by_alias=False, validate_by_name=True)
-    dry_run: bool = Field(False, alias="dryRun")
-    secret: str | None = Field(None, exclude=True)
-    limit: float = 0
-    due: datetime | None = None
-    addresses: list[Address] = []
-    extra: Any = None
 
 
 class Line(TypedDict):
@@ -46,7 +24,7 @@ class Pair(NamedTuple):
     day: date
 
 
-class NewestTypes(TestCase):
+class ArgumentCase(TestCase):
     def setUp(self):
         self.app = App("http://127.0.0.1:1")
         self.jobs = self.enterContext(capture(self.app, eager=True))
@@ -61,18 +39,8 @@ class NewestTypes(TestCase):
         self.app.task(name=f"t{len(self.jobs.enqueued)}{id(value)}")(receive).enqueue(value)
         return seen[0]
 
-    def test_a_model_arrives_whole(self):
-        sent = Order(dry_run=True, secret=None, addresses=[Address()], extra={"a": [1]})
-        self.assertEqual(self.received(Order, sent), sent)
 
-    def test_a_field_that_would_change_is_rejected(self):
-        orders = [Order(secret="s"), Order(limit=math.inf), Order(addresses=[FullAddress()]),
-                  Order(due=datetime(2030, 1, 1, tzinfo=ZoneInfo("Europe/Rome"))),
-                  Order(extra=[Decimal("9.90")])]
-        for order in orders:
-            with self.subTest(order):
-                self.assertRaises(ValidationError, self.received, Order, order)
-
+class NewestTypes(ArgumentCase):
     def test_a_field_may_have_a_type_that_is_imported_only_for_type_checking(self):
         for kind in Line, Pair:
             sent = kind(share=1, day=date.today())
@@ -82,7 +50,7 @@ class NewestTypes(TestCase):
     def test_a_frozendict_is_checked_as_a_dict(self):
         sent = builtins.frozendict({1: Decimal("9.90")})
         self.assertEqual(self.received(dict[int, Decimal], sent), dict(sent))
-        self.assertRaises(ValidationError, self.received, Any, sent)
+        self.assertRaises(TypeError, self.received, Any, sent)
 
     def test_the_thread_of_a_pool_does_not_keep_the_job_that_has_started_it(self):
         pool = self.enterContext(ThreadPoolExecutor(1))

@@ -5,6 +5,7 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING
 
 from ..base.private_names import warn_of_change
+from .steps.states import ATTEMPT, BRANCH, ENCLOSING
 
 if TYPE_CHECKING:
     from .job import Job
@@ -12,7 +13,8 @@ if TYPE_CHECKING:
 CURRENT_JOB: ContextVar["Job | None"] = ContextVar("queen_broker.job", default=None)
 """Read it with `running_job`."""
 
-_INHERITS = bool(getattr(sys.flags, "thread_inherit_context", False))
+INHERITS = bool(getattr(sys.flags, "thread_inherit_context", False))
+"""Whether a new thread gets a copy of the context of the one that starts it."""
 _PROBE = ContextVar[None]("queen_broker.probe")
 
 
@@ -22,8 +24,22 @@ def running_job() -> "Job | None":
     Python without the GIL gives a new thread the context of its creator. The thread of a pool would
     then keep its first job, whatever it does for others.
     """
-    job = CURRENT_JOB.get()
-    return None if job and _INHERITS and _is_in_first_context() else job
+    if INHERITS:
+        drop_inherited_job()
+    return CURRENT_JOB.get()
+
+
+def drop_inherited_job() -> None:
+    if CURRENT_JOB.get() and _is_in_first_context():
+        drop_job()
+
+
+def drop_job() -> None:
+    """Takes the job and its steps out of the caller's context."""
+    CURRENT_JOB.set(None)
+    ATTEMPT.set(None)
+    BRANCH.set(None)
+    ENCLOSING.set(None)
 
 
 def _is_in_first_context() -> bool:

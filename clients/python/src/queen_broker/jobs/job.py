@@ -28,7 +28,7 @@ from ..errors import StepError
 from ..protocol.identity import REPLAY_PREFIX, Resets, idempotency_key
 from ..protocol.message import Call, Id, NewJob
 from ..protocol.queues import QueueSettings
-from .current import running_job
+from .current import INHERITS, drop_inherited_job, running_job
 from .handler_options import DeclaredHook, HandlerOptions  # noqa: F401
 from .interruption import IN_MIDDLEWARE, Interruption as Interruption, new_event
 from .output import Output
@@ -488,6 +488,8 @@ class Job:
 
     def _tracked(self) -> Steps:
         """Returns the job's steps, and creates them if needed. Raises if it cannot have any."""
+        if INHERITS:
+            drop_inherited_job()
         if self._is_in_batch or self.batch:
             raise StepError("a batch handler cannot have steps or report progress")
         if self._attempt is None:

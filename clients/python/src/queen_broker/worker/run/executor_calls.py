@@ -11,11 +11,12 @@ import asyncio
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from contextlib import suppress
+from contextvars import copy_context
 from functools import partial
 from typing import Any
 
 from ...jobs.context import with_active_locale
-from ...jobs.current import running_job
+from ...jobs.current import INHERITS, drop_job, running_job
 from ...jobs.job import Job
 
 
@@ -46,8 +47,10 @@ class ExecutorCalls:
         # language and time zone along.
         if job is not None and executor is None:
             func = with_active_locale(func)
-        if job is None or not any(each.job_id for each in job.batch or [job]):
+        if job is None:
             return self._original(executor, func, *args)
+        if not any(each.job_id for each in job.batch or [job]):
+            return self._submit(executor, func, *args)
         # Another executor may pickle the function, so the executor is wrapped and not the function.
         if executor is not None:
             return self._original(_Reporting(executor, partial(self._add, job)), func, *args)
@@ -62,7 +65,7 @@ class ExecutorCalls:
             finally:
                 call.set_result(None)
 
-        result = self._original(None, run)
+        result = self._submit(None, run)
         # This ends a call that is cancelled before its start. It has no effect on a running one.
         result.add_done_callback(lambda _: call.cancel())
         self._add(job, call)
@@ -79,6 +82,14 @@ class ExecutorCalls:
             call.add_done_callback(lambda _: self.after(job, action))
         else:
             action()
+
+    def _submit(self, executor: Executor | None, *call: Any) -> asyncio.Future[Any]:
+        """A new thread of the default executor must not inherit the job, and keep it in memory."""
+        if executor is not None or not INHERITS:
+            return self._original(executor, *call)
+        context = copy_context()
+        context.run(drop_job)
+        return context.run(self._original, None, *call)
 
     def _add(self, job: Job, call: Future[Any]) -> None:
         self._jobs[call] = job
