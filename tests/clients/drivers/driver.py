@@ -198,7 +198,7 @@ def failure_hook(owner: str) -> Any:
         job, fields = current_job(), to_json(failed)
         args = fields.pop("args")
         fields["key"] = failed.idempotency_key(args["keyOf"]) if "keyOf" in args else None
-        emit("hook", owner=owner, n=args.get("n"), headers=job.headers, **fields)
+        emit("hook", owner=owner, n=args.get("n"), **fields)
         if "hookGate" in args and args["hookGate"] not in opened:
             raise Postpone(0.05)
         if job.attempt <= args.get("hookFailures", 0):

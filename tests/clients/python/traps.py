@@ -57,7 +57,7 @@ class Traps(ModuleScenario):
                     connection.close()
                 elif request.startswith(b"GET /api/v1/jobs/"):
                     polls.append(request)
-                else:
+                elif request or len(polls) >= 32:  # a busy client may give up a connection
                     return request
 
         async def wait_and_push(accepting):

@@ -11,6 +11,7 @@ import { ignoreUnknownJob } from '../protocol/http/response.js';
 import { objectWith } from '../protocol/http/shapes.js';
 import { MAX_CONNECTIONS, type Request, type RequestOptions, type Transport } from '../protocol/http/transport.js';
 import {
+  checkLimits,
   encode,
   jobPath,
   ONCE,
@@ -131,6 +132,7 @@ export class Producer {
     const job = toOutgoing(queue, payload, options, names?.[0]);
     const pushed = this.#registry.aroundEnqueue.call(job, () => {
       const message = encode(job, track, names);
+      checkLimits(job.queue, job.options);
       const place: Place = { queue, job, message };
       onEncoded?.(place);
       this.#registry.isInUse ||= !this.interceptor;

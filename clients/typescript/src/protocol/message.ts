@@ -183,7 +183,6 @@ export function encode(
   checkPriority(priority);
   requireUnchanged('the headers', headers);
   if (jobId !== undefined) checkJobId(jobId);
-  if (partition) checkPartition(queue, partition);
   // A delay would grow by the time that the message takes to reach the broker.
   const deliverAt =
     delayMs > 0 && options.delayMs === undefined && !debounce ? new Date(toTime('at', at!)).toISOString() : undefined;
@@ -203,9 +202,6 @@ export function encode(
     taskAliases: options.connection && names?.[1] ? names.slice(1).filter((each) => isName(each)) : undefined,
     ...debounce,
   };
-  if (item.headers && Buffer.byteLength(JSON.stringify(item.headers)) > MAX_HEADER_BYTES) {
-    throw rejection('headers must have at most 64 KiB');
-  }
   // As jsonb, the payload's keys would be sorted and its numbers rewritten.
   const stagedJson =
     options.connection && JSON.stringify({ ...item, payload: undefined, payloadText: JSON.stringify(item.payload) });
@@ -213,8 +209,12 @@ export function encode(
   return { queue, id, jobId, json, stagedJson, debounceKey: debounce?.debounceKey, hasChosenJobId, names };
 }
 
-function checkPartition(queue: string, partition: string): void {
-  if (isName(partition, Math.min(255, MAX_QUEUE_AND_PARTITION_BYTES - Buffer.byteLength(queue)))) return;
+/** Rejects an enqueue as a broker would, so that the test mode does that too. */
+export function checkLimits(queue: string, { partition, headers }: Checked<PushOptions>): void {
+  if (headers && Buffer.byteLength(JSON.stringify(headers)) > MAX_HEADER_BYTES) {
+    throw rejection('headers must have at most 64 KiB');
+  }
+  if (!partition || isName(partition, Math.min(255, MAX_QUEUE_AND_PARTITION_BYTES - Buffer.byteLength(queue)))) return;
   throw rejection(
     'a key or partition must have at most 255 bytes, or 411 with its queue, and no control characters, and cannot be . or ..',
   );

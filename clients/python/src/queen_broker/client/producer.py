@@ -20,7 +20,7 @@ from ..jobs.registry import Registry
 from ..jobs.replayed_code import require_step
 from ..protocol import sql
 from ..protocol.brokers import Brokers
-from ..protocol.message import ONCE, Message, NewJob, Receipt, encode
+from ..protocol.message import ONCE, Message, NewJob, Receipt, check_limits, encode
 from ..protocol.transport import Transport
 from .held import HeldJob, HeldJobs
 from .outbox import take
@@ -202,6 +202,7 @@ class Producer:
     async def _encode(self, job: NewJob, is_async: bool) -> Message:
         """Rejects what it can while the caller can still roll its transaction back."""
         message = encode(job)
+        check_limits(job)
         if job.connection is not None:
             sql.check(job.connection, message.json)
             declared = self._registry.queues.get(job.queue)

@@ -230,14 +230,11 @@ def encode(job: NewJob) -> Message:
         item["jobId"] = job_id
     if job.partition is not None:
         item["partition"] = str(job.partition)
-        _check_partition(job.queue, item["partition"])
     if job.priority:
         item["priority"] = int(job.priority)
     if job.headers:
         require_unchanged("the headers", job.headers)
         item["headers"] = job.headers
-        if len(_to_bytes(job.headers)) > _MAX_HEADERS:
-            raise _rejection("headers must have at most 64 KiB")
     data = _to_bytes(item)
     message = Message(job.queue, message_id, job_id, data.decode(), len(data),
                       job._has_chosen_job_id, job._names, item.get("partition") or "Default", key)
@@ -251,9 +248,12 @@ def _to_bytes(value: object) -> bytes:
     return to_json(value).encode(errors="backslashreplace")  # surrogates become JSON escapes
 
 
-def _check_partition(queue: str, partition: str) -> None:
-    is_valid = _is_name(partition, min(255, _MAX_ADDRESS - len(queue.encode())))
-    if partition and not is_valid:
+def check_limits(job: NewJob) -> None:
+    """Rejects an enqueue as a broker would, so that the test mode does that too."""
+    if job.headers and len(_to_bytes(job.headers)) > _MAX_HEADERS:
+        raise _rejection("headers must have at most 64 KiB")
+    partition = "" if job.partition is None else str(job.partition)
+    if partition and not _is_name(partition, min(255, _MAX_ADDRESS - len(job.queue.encode()))):
         raise _rejection("a key or partition must have at most 255 bytes, or 411 with its queue, "
                          "and no control characters, and cannot be . or ..")
 
