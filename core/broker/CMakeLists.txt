@@ -37,6 +37,7 @@ queen_library(broker
     peers/switches.cpp
     dead_letters/exhausted.cpp
     enqueue/conflicts.cpp
+    enqueue/database_identity.cpp
     enqueue/relay.cpp
     enqueue/staging.cpp
     fetch/fetch_response.cpp

@@ -38,7 +38,7 @@ class Handles(Scenario):
     def test_a_handler_that_is_cancelled_still_gets_the_result_that_it_waits_for(self):
         self.create_queue(leaseTime=2)
         producer = self.driver()
-        producer.send([{"args": {"n": 0, "awaits": "payment"}, "jobId": "order"},
+        producer.send([{"args": {"n": 0, "awaits": "payment", "result": 1}, "jobId": "order"},
                        {"args": {"n": 1, "gate": "paid"}, "jobId": "payment"}])
         worker = self.worker(2)
         self.events.wait("start", 2)

@@ -12,11 +12,6 @@ namespace {
 
 using namespace store;
 
-const Query<std::string()> kDatabaseIdentity{
-    "database_identity",
-    "select extract(epoch from pg_postmaster_start_time())::text || '/' || current_database()",
-    {.lane = Lane::push, .repeat = Repeat::once}};
-
 struct Skipped {
     Tenant tenant;
     Text queue, partition;
@@ -139,10 +134,6 @@ Task<Result<std::vector<TimerVerdict>>> schedule_staged(Database& database, std:
         auto results,
         database.run(kScheduleStaged(tenant, rows, timer_arguments(timers, {})).owned_by(kOwner)));
     co_return read_timer_verdicts(results, results.size());
-}
-
-Task<Result<std::string>> read_database_identity(Database& database) {
-    return database.run(kDatabaseIdentity());
 }
 
 Task<Result<StagingBacklog>> read_staging_backlog(Database& database) {

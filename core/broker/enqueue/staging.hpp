@@ -90,10 +90,6 @@ struct StagingBacklog {
     std::chrono::milliseconds oldest{0};
 };
 
-/// Tells this database from every other, also from a restored copy or a clone. It changes when the
-/// server restarts. The libraries compute the same on an application's connection.
-Task<Result<std::string>> read_database_identity(store::Database& database);
-
 Task<Result<StagingBacklog>> read_staging_backlog(store::Database& database);
 
 } // namespace queen::broker

@@ -14,7 +14,7 @@ using enum Reach;
 constexpr RoutePolicy kPolicies[] = {
     // Producing and consuming
     {"POST", "/api/v1/push", checked},
-    {"GET", "/api/v1/database", checked}, // it names no queue
+    {"GET", "/api/v1/database", nothing},
     {"GET", "/api/v1/pop/queue/:queue", path_queue},
     {"GET", "/api/v1/pop/queue/:queue/partition/:partition", path_queue},
     {"GET", "/api/v1/pop", tenant},

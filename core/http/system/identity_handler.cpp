@@ -1,7 +1,7 @@
 // What clients ask about the broker and about themselves. The broker has no users or logins, so it
 // reports only what the token says.
 #include "base/json/json.hpp"
-#include "broker/enqueue/staging.hpp"
+#include "broker/enqueue/database_identity.hpp"
 #include "http/routing/access.hpp"
 #include "http/routing/call.hpp"
 #include "http/routing/error_map.hpp"

@@ -36,7 +36,8 @@ bool is_of_the_broker(const http::Route& route) {
            path.starts_with("/auth/") || path.starts_with("/health") || path == "/status" ||
            path.starts_with("/metrics") || path == "/api/v1/stats/refresh" ||
            path == "/api/v1/status/buffers" || path == "/openapi.json" ||
-           path == "/api/v1/capabilities" || path == "/" || path.starts_with("/console/");
+           path == "/api/v1/capabilities" || path == "/api/v1/database" || path == "/" ||
+           path.starts_with("/console/");
 }
 
 std::string filled(std::string text, const Learnt& learnt) {
