@@ -59,7 +59,11 @@ std::string CallRecord::plugin_name() const {
 }
 
 std::string CallRecord::place() const {
-    return is_in_call() ? " in " + one_line(function_name()) + "()" : "";
+    return is_in_call() ? latest_place() : "";
+}
+
+std::string CallRecord::latest_place() const {
+    return " in " + one_line(function_name()) + "()";
 }
 
 int Stall::tick(const CallRecord& record, bool is_awaited) noexcept {

@@ -22,6 +22,8 @@ struct alignas(64) CallRecord {
     std::string plugin_name() const;
     /// " in take()", or empty between calls.
     std::string place() const;
+    /// The same, but between calls it names the last one.
+    std::string latest_place() const;
 };
 
 /// Counts the ticks of a watcher during which a thread has neither begun nor ended a call. Unlike

@@ -98,7 +98,7 @@ class Plugins(Scenario):
 
             [message] = eventually(is_late)
         self.assertIn("The source is vendor.", message)
-        self.assertIn("in peek()", message)
+        self.assertRegex(message, r"late for 1s in \w+\(\)")
         eventually(lambda: self.vendor()["process"] == "running")
         self.assertEqual(self.vendor()["faults"].get("died", 0), 0)
 

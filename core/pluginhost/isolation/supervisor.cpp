@@ -72,8 +72,9 @@ private:
         const auto& [alarm, output, events, calls] = sources;
         if (alarm.revents != 0) {
             channel_.on_alarm();
-            if (health_.state() == State::late) { // a short call has ended by the next tick
-                note_late_place();
+            // The calls of a source that has too many are short, and a tick may miss them all.
+            if (health_.state() == State::late && late_place_.empty()) {
+                late_place_ = process_.record().latest_place();
             }
         }
         if (output.revents != 0) {
@@ -152,15 +153,11 @@ private:
         return !process_.has_ended();
     }
 
-    void note_late_place() {
+    void count_late_tick() {
+        good_ticks_ = 0;
         if (std::string place = process_.record().place(); !place.empty()) {
             late_place_ = std::move(place);
         }
-    }
-
-    void count_late_tick() {
-        good_ticks_ = 0;
-        note_late_place();
         if (++late_ticks_ == setup_.limits.ticks_until_reported) {
             const std::string text = "was late for " + time_of(late_ticks_) + late_place_;
             health_.fail({false, text});

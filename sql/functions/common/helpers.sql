@@ -42,6 +42,10 @@ LANGUAGE sql STABLE PARALLEL SAFE AS $$
     SELECT to_char(p_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')
 $$;
 
+-- The transaction id of a recurring timer's occurrence, which tells consumers when it was due.
+CREATE OR REPLACE FUNCTION queen._occurrence_txn(p_series text, p_at timestamptz) RETURNS text
+LANGUAGE sql STABLE AS $$ SELECT p_series || '@' || queen._iso_ms(p_at) $$;
+
 -- The labels of a queue that was not configured: the first two parts of its dotted name.
 CREATE OR REPLACE FUNCTION queen._labels(p_name text, OUT namespace text, OUT task text)
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$

@@ -120,10 +120,6 @@ LANGUAGE sql STABLE AS $$
                  greatest(p_start, least(p_pending, p_now)) - interval '1 microsecond') END
 $$;
 
--- An occurrence's transaction id, which tells consumers when it was due.
-CREATE OR REPLACE FUNCTION queen._occurrence_txn(p_series text, p_at timestamptz) RETURNS text
-LANGUAGE sql STABLE AS $$ SELECT p_series || '@' || queen._iso_ms(p_at) $$;
-
 -- A version 7 UUID, as the broker assigns to messages.
 CREATE OR REPLACE FUNCTION queen._message_id(p_now timestamptz) RETURNS uuid
 LANGUAGE sql VOLATILE AS $$

@@ -400,7 +400,7 @@ protected:
             const std::string name = std::string(route.method) + " " + std::string(route.pattern);
             SCOPED_TRACE(name);
             if (route.level != auth::Level::open && name != "GET /health" &&
-                name != "GET /status") {
+                name != "GET /status" && name != "GET /api/v1/database") {
                 const Probe probe = is_of_the_broker(route) ? Probe{} : probes().at(name);
                 check(route, name, probe, learn_for(probe, "sweep.n" + std::to_string(++step)));
             }

@@ -2,23 +2,20 @@
 import sys
 import threading
 from contextvars import ContextVar
-from typing import TYPE_CHECKING
+from typing import Any
 
 from ..base.private_names import warn_of_change
 from .steps.states import ATTEMPT, BRANCH, ENCLOSING
 
-if TYPE_CHECKING:
-    from .job import Job
-
-CURRENT_JOB: ContextVar["Job | None"] = ContextVar("queen_broker.job", default=None)
-"""Read it with `running_job`."""
+CURRENT_JOB: ContextVar[Any] = ContextVar("queen_broker.job", default=None)
+"""A `Job` or None; that class imports this file. Read it with `running_job`."""
 
 INHERITS = bool(getattr(sys.flags, "thread_inherit_context", False))
 """Whether a new thread gets a copy of the context of the one that starts it."""
 _PROBE = ContextVar[None]("queen_broker.probe")
 
 
-def running_job() -> "Job | None":
+def running_job() -> Any:
     """Returns None outside a handler, and in a thread that has only inherited its context.
 
     Python without the GIL gives a new thread the context of its creator. The thread of a pool would

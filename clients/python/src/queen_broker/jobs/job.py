@@ -573,7 +573,8 @@ def as_batch(jobs: Sequence[AnyJob]) -> AnyJob:
 
 def current_job() -> Job:
     """Returns the job that the calling handler runs. Raises LookupError outside a handler."""
-    if job := running_job():
+    job: Job | None = running_job()
+    if job:
         return job
     raise LookupError("current_job() needs a running handler, or a copy of its context")
 

@@ -6,15 +6,13 @@ import inspect
 from collections.abc import Callable, Coroutine, Generator
 from functools import update_wrapper
 from types import FunctionType, MethodType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 from weakref import WeakSet
 
 from .current import running_job
 from .interruption import IN_MIDDLEWARE
+from .steps.job_protocol import StepJob
 from .steps.states import BRANCH, ENCLOSING
-
-if TYPE_CHECKING:
-    from .job import Job
 
 Class = TypeVar("Class", bound=type)
 
@@ -55,9 +53,9 @@ class _Method:
 class _Call(Coroutine[Any, Any, Any]):
     """A coroutine that tells its job if it is destroyed before anything has used it."""
 
-    def __init__(self, coroutine: Any, job: "Job") -> None:
+    def __init__(self, coroutine: Any, job: StepJob) -> None:
         self._coroutine = coroutine
-        self._job: Job | None = job
+        self._job: StepJob | None = job
         self._step, self._branch = ENCLOSING.get(), BRANCH.get()
         self._failures_seen = job._failures_seen
         is_workflow = job._attempt and job._attempt.handler.is_workflow

@@ -34,6 +34,7 @@ class StepJob(TracedJob, Protocol):
     _saw_stop: bool
     _got_stop: bool
     _unawaited: str | None
+    _unstarted: Any
     _failures_seen: int
     _attempt: Any
     _settings: QueueSettings
