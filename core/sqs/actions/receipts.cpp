@@ -101,7 +101,7 @@ Task<ApiResult<Results>> acknowledge(Call& call, Entries entries, AckStatus stat
 
 template <AckStatus status>
 Task<ApiResult<Results>> acknowledge_as(Call& call, Entries entries) {
-    return acknowledge(call, std::move(entries), status);
+    return acknowledge(call, entries, status);
 }
 
 constexpr EntriesHandler kDelete = acknowledge_as<AckStatus::completed>;
