@@ -1,11 +1,9 @@
 // Finds the jobs that wait in a queue which their task has left, so that their ids stay theirs.
 import { hasStatus, isUnreachable } from '../base/errors.js';
 import { now } from '../base/time.js';
-import type { JobReport } from '../protocol/status.js';
+import { isFinalState, type JobReport } from '../protocol/status.js';
 import type { Registry } from '../jobs/registry.js';
 import type { Producer } from './producer.js';
-
-const FINISHED = ['completed', 'dead', 'cancelled', 'removed'];
 
 export interface WantedJob {
   readonly queue: string;
@@ -38,7 +36,7 @@ export async function findMoved(
         `cannot look for job ids in the former queue ${from}, because ${reason}; a job that waits there can run twice`,
       );
     }
-    if (job && (isOnce || !FINISHED.includes(job.state)) && names.includes(job.taskName ?? names[0]!)) return from;
+    if (job && (isOnce || !isFinalState(job.state)) && names.includes(job.taskName ?? names[0]!)) return from;
   }
   return undefined;
 }

@@ -153,3 +153,7 @@ export interface QueueCounts {
   readonly cancelled: number;
   readonly removed: number;
 }
+
+export function isFinalState(state: JobState): boolean {
+  return state === 'completed' || state === 'dead' || state === 'cancelled' || state === 'removed';
+}

@@ -1,7 +1,7 @@
 // Implements the broker's routes for steps in memory, for the test mode.
 import { randomUUID } from 'node:crypto';
 import { BrokerError } from '../base/errors.js';
-import type { ChildOutcome, JobStatus, UnreadMessage } from '../protocol/status.js';
+import { isFinalState, type ChildOutcome, type JobStatus, type UnreadMessage } from '../protocol/status.js';
 import {
   LONGEST_WAIT_MS,
   MAX_NAMES,
@@ -69,7 +69,7 @@ export interface Surroundings {
 }
 
 export function isFinished({ state }: CapturedJob): boolean {
-  return state === 'completed' || state === 'dead' || state === 'cancelled' || state === 'removed';
+  return isFinalState(state);
 }
 
 export function countChildren(children: CapturedJob[]): NonNullable<JobStatus['children']> {
