@@ -38,8 +38,8 @@ struct Subscribed {
 const Query<Subscribed(Tenant, Text queue)> kSubscribeNotices{
     "subscribe_notices", "select r ->> 'queue', r ->> 'error' from queen.subscribe_notices_v1($1, "
                          "$2) r" QUEEN_REPLICATED};
-const Query<std::vector<Notice>(std::int32_t rows)> kTakeNotices{
-    "take_notices", "select * from queen.take_notices_v1($1)"};
+const Query<std::vector<Notice>(std::int32_t rows, Uuid taker)> kTakeNotices{
+    "take_notices", "select * from queen.take_notices_v1($1, $2)"};
 const Query<void(Tenant, std::vector<std::int64_t> ids, std::vector<TimerArgument>)> kSendNotices{
     "send_notices", "select queen.send_notices_v1($1, $2, $3)", {.repeat = Repeat::once}};
 
@@ -133,8 +133,8 @@ Task<Result<std::string>> subscribe_to_notices(Engine& engine, std::string_view 
     co_return std::move(*result.queue);
 }
 
-Task<Result<void>> relay_notices(Engine& engine) {
-    QUEEN_TRY(const auto notices, engine.database.run(kTakeNotices(kNoticesPerRound)));
+Task<Result<bool>> relay_notices(Engine& engine, const Uuid& taker) {
+    QUEEN_TRY(const auto notices, engine.database.run(kTakeNotices(kNoticesPerRound, taker)));
     std::map<std::string, std::pair<std::vector<std::int64_t>, std::vector<TimerOp>>> by_tenant;
     std::optional<Decoded> segment;
     Result<void> result;
@@ -156,7 +156,7 @@ Task<Result<void>> relay_notices(Engine& engine) {
         result = result ? std::move(sent) : result;
         engine.timers.notify_driver_in({});
     }
-    co_return result;
+    co_return result.transform([&] { return !notices.empty(); });
 }
 
 } // namespace queen::broker

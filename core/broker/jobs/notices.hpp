@@ -2,6 +2,7 @@
 #pragma once
 #include "base/task.hpp"
 #include "broker/engine.hpp"
+#include "model/uuid7.hpp"
 
 #include <string>
 
@@ -13,7 +14,9 @@ Task<Result<std::string>> subscribe_to_notices(Engine& engine, std::string_view 
                                                std::string_view queue);
 
 /// Enqueues some of the notices that are due. One that fails is due again later.
+/// @param taker the same in each call of a broker
+/// @return whether there were any for this broker
 /// @errors conflict: a notice needs an encryption key that this broker lacks
-Task<Result<void>> relay_notices(Engine& engine);
+Task<Result<bool>> relay_notices(Engine& engine, const Uuid& taker);
 
 } // namespace queen::broker

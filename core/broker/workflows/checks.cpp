@@ -32,6 +32,7 @@ struct JobChecks {
     std::function<void(const std::string&)> warn;
     std::stop_token stop;
     SteadyTime busy_until{};
+    Uuid taker = Uuid7().next();
 
     Task<SteadyTime> round() {
         const auto done = co_await engine.database.run(kDoChecks());
@@ -40,8 +41,9 @@ struct JobChecks {
             warn("cannot check jobs that have ended: " + done.error().message);
             co_return now + kStaysBusy;
         }
+        Result<bool> relayed = false;
         if (done && done->notices) {
-            const auto relayed = co_await relay_notices(engine);
+            relayed = co_await relay_notices(engine, taker);
             if (!relayed) {
                 warn("cannot enqueue failure notices: " + relayed.error().message);
                 co_return now + kAfterFailedNotices;
@@ -56,7 +58,7 @@ struct JobChecks {
         if (now >= busy_until) {
             co_await probe.wait_for(WorkProbe::kChecks, stop);
         }
-        const bool has_more = done && (done->more || done->notices);
+        const bool has_more = done && (done->more || *relayed);
         co_return has_more ? now : now + kBusyChecks;
     }
 };

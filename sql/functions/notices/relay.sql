@@ -77,7 +77,9 @@ END $$;
 --
 -- It leaves out those of frozen tenants, of cancelled jobs that a worker still holds, and of expired jobs that are
 -- locked. It drops those whose job has completed after all, or whose queue is gone.
-CREATE OR REPLACE FUNCTION queen.take_notices_v1(p_rows integer)
+--
+-- A broker that has reserved a notice before lets the others go first, because it may lack the key.
+CREATE OR REPLACE FUNCTION queen.take_notices_v1(p_rows integer, p_taker uuid DEFAULT NULL)
 RETURNS TABLE (id bigint, tenant text, queue text, ending text, facts jsonb, payload bytea, payload_zstd boolean,
                encrypted boolean, encrypts boolean, "offset" bigint, base_offset bigint, blob bytea)
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_sort = off SET plan_cache_mode = force_generic_plan AS $$
@@ -95,6 +97,7 @@ DECLARE
 BEGIN
     FOR v_at IN SELECT d.* FROM unnest(v_qids) AS u (qid), LATERAL (
                     SELECT * FROM queen.notices n WHERE n.queue_id BETWEEN u.qid AND u.qid AND n.due_at <= v_now
+                      AND (p_taker = ANY (n.takers) AND n.due_at > v_now - interval '5 s') IS NOT TRUE
                     ORDER BY n.queue_id, n.due_at, n.id + 0  -- as in notices_of_queue
                     LIMIT p_rows / cardinality(v_qids) FOR UPDATE SKIP LOCKED) d
     LOOP
@@ -110,7 +113,9 @@ BEGIN
         v_held := CASE WHEN v_at.facts ->> 'cause' = 'expired'
                        THEN NOT queen._settle_expired_job((v_at.facts ->> 'uid')::uuid)
                        ELSE v_outcome IS NOT DISTINCT FROM 'held' END;
-        UPDATE queen.notices n SET due_at = v_now + CASE WHEN v_held THEN interval '500 ms' ELSE interval '10 s' END
+        UPDATE queen.notices n SET
+            due_at = v_now + CASE WHEN v_held THEN interval '500 ms' ELSE interval '10 s' END,
+            takers = CASE WHEN v_held THEN n.takers ELSE array_remove(n.takers, p_taker) || p_taker END
         WHERE n.id = v_at.id;
         CONTINUE WHEN v_held OR v_queue.frozen;
         blob := CASE WHEN v_at.partition_id || '/' || v_at.base_offset || '/' || v_at.writer IS DISTINCT FROM v_segment

@@ -100,6 +100,22 @@ class Endings(Case):
             broker.ack(message, status)
             self.assertEqual(len(all_notices(queue, notices)), count)
 
+    def test_a_broker_that_has_not_sent_a_notice_lets_another_go_first(self):
+        queue, notices = subscribed()
+        message = queue.start()
+        queue.cancel()  # the notice stays, because the job is held
+        first, second = uuid.uuid4(), uuid.uuid4()
+        takes = "".join(f"""
+            update queen.notices set due_at = queen._clock() - interval '{overdue} s' where queue_id = {queue.id};
+            select count(*) from queen.take_notices_v1(100, '{taker}') where queue = '{queue.name}$failures';"""
+                        for taker, overdue in ((first, 0), (first, 4), (second, 0), (first, 6)))
+        counts = broker.sql(f"""begin; update queen.notices set facts = facts - 'state' where queue_id = {queue.id};
+            create or replace function queen._clock() returns timestamptz language sql as 'select now()';
+            {takes} rollback""")
+        self.assertEqual(counts.split(), ["1", "0", "1", "1"])
+        broker.ack(message, "failed")
+        self.assertEqual(len(all_notices(queue, notices)), 1)
+
     def test_purges_retention_named_groups_and_unsubscribed_queues_have_none(self):
         queue, notices = subscribed()
         for remove in queue.purge, queue.expire:
