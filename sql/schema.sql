@@ -1610,6 +1610,7 @@ CREATE TABLE log_timer_keys (
     queue text COLLATE "C" NOT NULL,
     timer_key text COLLATE "C" NOT NULL,
     task text,                                  -- Of the message that has taken the key
+    hash bytea,                                 -- of the transaction id, once a delayed job has been appended
     PRIMARY KEY (tenant_id, queue, timer_key)
 );
 CREATE INDEX log_timer_keys_expiry ON queen.log_timer_keys USING btree (expires_at);
@@ -1761,6 +1762,7 @@ CREATE TABLE notices (
     payload bytea,
     payload_zstd boolean NOT NULL DEFAULT false,
     encrypted boolean NOT NULL DEFAULT false,
+    takers uuid[],                              -- the brokers that have reserved it, and may lack its key
     PRIMARY KEY (id)
 ) WITH (vacuum_truncate=false);
 CREATE INDEX notices_due_at ON queen.notices USING btree (due_at);

@@ -286,8 +286,9 @@ BEGIN
     IF v_key IS NOT NULL AND v_queue.dedup_window_seconds IS DISTINCT FROM 0 THEN
         INSERT INTO queen.log_timer_keys AS k
         VALUES (p_tenant, queen._call_expiry(v_queue, p_at, queen._clock()), p_op.queue, v_key, p_op.task)
-        ON CONFLICT (tenant_id, queue, timer_key) DO UPDATE SET expires_at = excluded.expires_at, task = excluded.task
-        WHERE k.expires_at < queen._clock()
+        ON CONFLICT (tenant_id, queue, timer_key) DO UPDATE
+        SET expires_at = excluded.expires_at, task = excluded.task, hash = NULL
+        WHERE k.expires_at < queen._clock() OR queen._frees_timer_key(p_tenant, p_op, k.hash)
         RETURNING k.ctid INTO v_row;
         IF NOT FOUND THEN
             RETURN false;

@@ -77,10 +77,7 @@ BEGIN
         FROM unnest(p_tenants, p_queues, p_partitions, p_offsets, p_ages_ms)
                  WITH ORDINALITY AS u (tenant, queue, partition, pos, age_ms, n),
              queen._partition_id((queen._queue(u.tenant, u.queue)).id, u.partition) AS p (id)
-        WHERE EXISTS (SELECT FROM queen.log_unreceived r
-                      WHERE r.partition_id = p.id AND r.removed_at <= v_now - u.age_ms * interval '1 ms'
-                        AND r.offsets @> u.pos OFFSET 0)
-          AND NOT EXISTS (SELECT FROM queen._job_at(p.id, u.pos) j WHERE j.outcome = 'cancelled' OFFSET 0)
+        WHERE queen._was_unreceived(p.id, u.pos, v_now - u.age_ms * interval '1 ms')
         GROUP BY p.id ORDER BY p.id
     LOOP
         -- Retention moves hashes from one table to the other under this lock.

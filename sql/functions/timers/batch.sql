@@ -46,7 +46,7 @@ BEGIN
     -- This follows the insert, which has waited for a timer that was being appended.
     IF EXISTS (SELECT FROM unnest(p_operations) o
                WHERE CASE WHEN NOT o.deduplicate AND queen._may_be_resent(o.key, o.transaction_id, o.message_id)
-                          THEN queen._is_taken(p_tenant, o.queue, o.key, v_now) END) THEN
+                          THEN queen._is_taken(p_tenant, o, v_now) END) THEN
         RAISE unique_violation;
     END IF;
 

@@ -163,8 +163,10 @@ BEGIN
                        WHERE r.seg = ANY (v_resumed) GROUP BY 1
                        HAVING bool_and((SELECT t.resumes FROM queen.log_timers t WHERE t.ctid = r.tid) IS TRUE));
     v_fired := ARRAY(SELECT r.tid FROM unnest(p_row_segments, v_held) AS r (seg, tid) WHERE v_whole[r.seg]);
-    PERFORM queen._take_ids(array_agg(r.tid), queen._clock())
-    FROM unnest(p_row_segments, v_held, p_row_keys) AS r (seg, tid, key)
+    PERFORM queen._take_ids(array_agg(r.tid), array_agg(substr(p_hashes[r.seg], 16 * r.frame::integer + 1, 16)),
+                            queen._clock())
+    FROM (SELECT r.*, row_number() OVER (PARTITION BY r.seg ORDER BY r.n) - 1 AS frame
+          FROM unnest(p_row_segments, v_held, p_row_keys) WITH ORDINALITY AS r (seg, tid, key, n)) r
     WHERE v_whole[r.seg] AND starts_with(r.key, 'delay:') HAVING count(*) > 0;
     PERFORM queen._finish_timers(v_fired);
     PERFORM set_config('lock_timeout', v_timeout, true);

@@ -119,7 +119,7 @@ BEGIN
     ELSIF (CASE WHEN p_op.deduplicate OR p_op.job_id IS NOT NULL OR v_latest IS NOT NULL
                 THEN NOT queen._admit_timer(p_tenant, p_op, v_at, v_firing)
                 WHEN NOT v_exists AND queen._may_be_resent(p_op.key, v_txn, p_op.message_id)
-                THEN queen._is_taken(p_tenant, p_op.queue, p_op.key, v_now) END) THEN
+                THEN queen._is_taken(p_tenant, p_op, v_now) END) THEN
         RETURN ROW('duplicate', v_txn, NULL, NULL, NULL)::queen.timer_result;
     END IF;
     IF v_firing THEN  -- the broker has read the old message, and _finish_timers sets the timer again for this one

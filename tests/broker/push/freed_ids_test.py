@@ -29,6 +29,11 @@ def push(item, through=None, **headers):
     return (through or broker).call("POST", "/push", {"items": [item]}, headers)[1][0]["status"]
 
 
+def fire(queue, *delayed):
+    broker.post("/push", items=delayed)
+    eventually(lambda: not queue.timers())
+
+
 def received(messages):
     return [message["data"]["args"]["n"] for message in messages]
 
@@ -62,6 +67,16 @@ class FreedIds(Case):
         broker.post(queue.path + "/remove-matching", taskName="send", args={"n": 1}, unfinished=True)
         self.assertNotEqual(push(job(queue, 2, delayMs=HOUR, deduplicate=True)), "duplicate")
 
+    def test_so_does_one_that_has_become_due(self):
+        for (way, remove), ids in product(REMOVALS.items(), (*IDS, {"deduplicate": True})):
+            with self.subTest(way=way, ids=ids):
+                queue = Queue(broker)
+                fire(queue, job(queue, 0, transactionId="b", delayMs=1), job(queue, 1, delayMs=1, **ids))
+                remove(queue)
+                fire(queue, job(queue, 2, delayMs=1, **ids))
+                self.assertEqual(push(job(queue, 3, delayMs=1, **ids), other), "duplicate")
+                self.assertEqual([n for n in received(queue.pop(batch=5)) if n], [2])
+
 
 class KeptIds(Case):
     def test_a_job_that_was_received_keeps_its_id(self):
@@ -72,6 +87,15 @@ class KeptIds(Case):
                 queue.take()
                 queue.purge()
                 self.assertEqual([push(job(queue, 2, transactionId=name)) for name in "ab"], ["duplicate", "queued"])
+
+    def test_so_does_a_delayed_one(self):
+        queue = Queue(broker)
+        fire(queue, job(queue, 1, delayMs=1))
+        queue.take()
+        fire(queue, job(queue, 1, transactionId="b", delayMs=1))
+        queue.purge()
+        self.assertEqual(push(queue.item(None, transactionId="b", delayMs=1)), "duplicate")
+        self.assertEqual([push(job(queue, 2, transactionId=name, delayMs=1)) for name in "ab"], ["duplicate", "queued"])
 
     def test_so_does_one_that_a_named_group_can_still_receive(self):
         queue = Queue(broker)
