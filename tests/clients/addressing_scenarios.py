@@ -111,6 +111,29 @@ MOVED = {"python": """
         [each.duplicate, each.queue.split(' ').at(-1), (await each.unread()).length]));
     });
 """}
+MOVED_CHILD = {"python": """
+    from queen_broker import StepError, current_job
+
+    @app.task(queue=queue + " new", former_queues=[queue + " old"], aliases=["basket"])
+    def cart():
+        return "done"
+
+    @app.workflow(queue=queue)
+    def probe():
+        job = current_job()
+        other = job.invoke("other", cart.options(job_id="foreign").call())
+        try:
+            job.invoke("own", cart.options(job_id="own").call())
+        except StepError as error:
+            return [other, str(error).replace(queue, "")]
+""", "typescript": """
+    const cart = app.task('cart',
+      { queue: `${queue} new`, formerQueues: [`${queue} old`], aliases: ['basket'] }, () => 'done');
+    app.workflow('probe', { queue }, async (_, job) => [
+      await job.invoke('other', cart.call({}, { jobId: 'foreign' })),
+      await job.invoke('own', cart.call({}, { jobId: 'own' }))
+        .catch((error) => error.message.replace(queue, ''))]);
+"""}
 REMOVING = {"python": """
     from queen_broker.testing import capture
 
@@ -169,12 +192,20 @@ class Addressing(ModuleScenario):
     def test_a_handle_does_not_reach_the_job_of_another_key(self):
         self.assertEqual(self.probe(REUSING), ["JobNotFoundError"] * 5 + [None])
 
-    def test_a_job_keeps_its_id_in_a_former_queue(self):
+    def fill_former_queue(self):
         old = f"{self.queue} old"
         self.broker.call("configure", {"queue": old, "options": {"ordering": "none"}})
         self.broker.call("push", {"items": [
-            {"queue": old, "jobId": job, "taskName": task, "payload": {"task": task, "args": {}}}
+            {"queue": old, "jobId": job, "taskName": task, "payload": {"task": task, "args": {}},
+             "delayMs": 3_600_000}
             for job, task in (("own", "basket"), ("foreign", "invoice"))]})
+
+    def test_a_child_does_not_take_the_id_of_a_job_in_a_former_queue(self):
+        self.fill_former_queue()
+        self.assertEqual(self.probe(MOVED_CHILD), ["done", "the job id own is in use in  old"])
+
+    def test_a_job_keeps_its_id_in_a_former_queue(self):
+        self.fill_former_queue()
         self.assertEqual(self.probe(MOVED),
                          [[True, "old", 1], [False, "new", 0], [False, "new", 0]])
 

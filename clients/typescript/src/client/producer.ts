@@ -187,7 +187,9 @@ export class Producer {
     });
     if (!message) throw new QueenError(`middleware has not passed ${task ? 'a child' : 'an emitted message'} on`);
     await this.prepareQueue(queue, isEncrypted);
-    return message;
+    if (task === undefined || (!message.hasChosenJobId && options.id === undefined)) return message;
+    const wanted = { queue, jobId: message.jobId!, task, isOnce: message.id.startsWith(ONCE) };
+    return { ...message, formerQueue: await this.formerQueue(wanted) };
   }
 
   /** For a message that is sent with an ack. `source` is its job's queue, if that is encrypted. */

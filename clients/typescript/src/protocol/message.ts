@@ -84,6 +84,8 @@ export interface Message {
   readonly hasChosenJobId?: boolean;
   /** The name of its task, followed by the aliases. */
   readonly names?: readonly string[];
+  /** For a child: the queue that its task has left, if a job has its id there. */
+  readonly formerQueue?: string;
 }
 
 /** Whether a job's task is not the one with these names. It is false if either is unknown. */

@@ -129,6 +129,7 @@ class Producer:
     async def prepare_child(self, job: NewJob, is_async: bool, source: str | None) -> Message:
         """For a child, which is sent with a step. `source` is its parent's queue, if encrypted."""
         message = await self._prepare(job, is_async, encrypted=bool(source))
+        await self._find_moved(job, message, self.timeout, is_async)
         if source and not self.recorder:
             await self._sender().check_target(
                 source, message.queue, "starts children in", self.timeout, is_async)
@@ -212,12 +213,18 @@ class Producer:
         is_held = job.connection is not None or job.after_commit
         if is_held and message.has_chosen_job_id and not self.recorder:
             await self._sender().check_job_id(job.queue, is_async)
+        await self._find_moved(job, message, 0 if is_held else self.timeout, is_async)
+        return message
+
+    async def _find_moved(
+        self, job: NewJob, message: Message, timeout: float, is_async: bool
+    ) -> None:
+        """Sets `message.former_queue` if a job has its id there."""
         if self._registry.moves and job._names and not self.recorder and (
                 message.has_chosen_job_id or job.track and job._has_chosen_id):
             message.former_queue = await result_of(self.call(lambda _: self._sender().moved.find(
-                job.queue, str(message.job_id), job._names, 0 if is_held else self.timeout,
+                job.queue, str(message.job_id), job._names, timeout,
                 is_reused=not message.id.startswith(ONCE))), is_async)
-        return message
 
     def _submit(self, job: NewJob, message: Message, staged: deque[_Staged]) -> Future[Receipt]:
         if self.recorder:

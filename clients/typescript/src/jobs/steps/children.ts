@@ -56,9 +56,10 @@ export async function sendChildren(
     // Encoding runs the enqueue middleware, so each call is encoded only once, even if its chunk has to be split.
     while (first + encoded.length < calls.length && encoded.length < maxItems && size <= MAX_CHARACTERS) {
       const call = calls[first + encoded.length]!;
-      const { json } = await call
+      const { json, jobId, formerQueue } = await call
         .encode(asList ? isEncrypted : undefined, parent.resumePriority, source)
         .catch(explain(call));
+      if (formerQueue) throw new StepError(`the job id ${jobId} is in use in ${formerQueue}`);
       encoded.push(json);
       size += json.length;
     }

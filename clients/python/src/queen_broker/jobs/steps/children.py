@@ -190,6 +190,8 @@ async def create(
         items, size = [], 0
         for call in calls[created:created + _MAX_CHILDREN]:
             message = await encode(call)
+            if message.former_queue:
+                raise StepError(f"the job id {message.job_id} is in use in {message.former_queue}")
             items.append(message.json)
             if (size := size + message.size) > _MAX_BYTES:
                 break
