@@ -45,6 +45,8 @@ add_executable(queen-bench
   command_line.cpp
   commands.cpp
   mechanisms/enqueued.cpp
+  instructions/callgrind.cpp
+  instructions/instructions.cpp
   load/deployment.cpp
   load/measurement.cpp
   load/ratios.cpp

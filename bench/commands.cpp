@@ -3,6 +3,7 @@
 #include "chaos/chaos.hpp"
 #include "cli/text_table.hpp"
 #include "command_line.hpp"
+#include "instructions/instructions.hpp"
 #include "load/report.hpp"
 #include "settings/values.hpp"
 
@@ -43,6 +44,12 @@ constexpr Flag kRatioFlags[] = {
     {"pushes", "N", "dedup: pushes per case (500)"},
     {"duration", "TIME", "dedup: time limit per case (5s)"},
 };
+constexpr Flag kInstructionFlags[] = {
+    {"rows", "A,B", "workloads to count (single messages, and batches of 100)"},
+    {"set", "KEY=VALUE,...", "override workload options, for example consumers=16"},
+    {"requests", "N", "requests in each of the three rounds (100)"},
+    {"profiles", "FOLDER", "keep the last round's counts by function, for callgrind_annotate"},
+};
 constexpr Flag kChaosFlags[] = {
     {"sqs", "", "use a FIFO queue through the SQS API"},
     {"faults", "N", "number of faults to inject (100)"},
@@ -50,6 +57,9 @@ constexpr Flag kChaosFlags[] = {
     {"list", "", "list the kinds of fault and exit"},
     {"rate", "N", "messages pushed per second (150)"},
 };
+
+constexpr const char* kCountedRows =
+    "latency-push,latency-pop,latency-unordered,latency-tracked,push-100,pop-100,unordered-100";
 
 Deployment::Options deployment_options(const Arguments& arguments) {
     valid(arguments.exclusive({"url", "queend"}));
@@ -152,6 +162,27 @@ int ratios(const Arguments& arguments) {
     return 0;
 }
 
+int instructions(const Arguments& arguments) {
+    const InstructionOptions options{
+        .run = run_options(arguments),
+        .queend = arguments.has("queend") ? queend_path(arguments) : test::default_program(),
+        .requests = valid(arguments.whole("requests", 100, 2, 100'000)),
+        .profiles = arguments.text("profiles")};
+    const std::vector<Workload> all = known_workloads(arguments);
+    std::vector<Workload> workloads;
+    for (const std::string& name : split(arguments.text("rows", kCountedRows))) {
+        Workload& workload = workloads.emplace_back(find_workload(all, name));
+        workload.duration = 1s; // for a smaller backlog
+        apply_overrides(overrides_of(arguments), workload);
+        valid(validate(workload));
+    }
+    if (!options.profiles.empty()) {
+        std::filesystem::create_directories(options.profiles);
+    }
+    report(arguments, count_instructions(workloads, options, progress(arguments)));
+    return 0;
+}
+
 int chaos(const Arguments& arguments) {
     const auto all = fault_kinds();
     if (arguments.has("list")) {
@@ -190,6 +221,8 @@ std::vector<Command> load_commands() {
          join({kSuiteFlags, kWorkloadFlags, kRunFlags, kDeploymentFlags, kCommonFlags}), suite},
         {"ratios", "measure the relative cost of deduplication cases and partition creation",
          join({kRatioFlags, kDeploymentFlags, kCommonFlags}), ratios},
+        {"instructions", "count the instructions of the broker and PostgreSQL for each request",
+         join({kInstructionFlags, kRunFlags, kCommonFlags}), instructions},
         {"chaos", "inject faults under load and verify every message",
          join({kChaosFlags, kRunFlags, kCommonFlags}), chaos},
     };

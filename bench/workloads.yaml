@@ -82,6 +82,12 @@ pop-1:
   backlog_per_second: 20000
   consumers: 64
 
+unordered-1:
+  description: pop 1 and ack, 64 connections, one partition without ordering
+  delivery: unordered
+  backlog_per_second: 20000
+  consumers: 64
+
 pop-1-next:
   description: ack 1 and pop the next in one request, 64 connections
   partitions: 1000
@@ -202,6 +208,19 @@ latency-push:
 latency-pop:
   description: pop 1 and ack, one connection
   partitions: 10
+  backlog_per_second: 5000
+  consumers: 1
+
+latency-unordered:
+  description: pop 1 and ack, one connection, one partition without ordering
+  delivery: unordered
+  backlog_per_second: 5000
+  consumers: 1
+
+latency-tracked:
+  description: as latency-unordered, with tracked jobs
+  delivery: unordered
+  tracked_every: 1
   backlog_per_second: 5000
   consumers: 1
 

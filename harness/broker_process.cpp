@@ -57,17 +57,6 @@ const std::filesystem::path kOwnProgram = [] {
     return std::filesystem::read_symlink("/proc/self/exe", ignored);
 }();
 
-/// queen-bench is in bin/ with queend, and the test programs are in a folder beside it.
-std::string default_program() {
-    if (kOwnProgram.empty()) {
-        throw std::runtime_error("cannot read /proc/self/exe to find queend");
-    }
-    const auto folder = kOwnProgram.parent_path();
-    return std::filesystem::is_regular_file(folder / "queend")
-               ? folder / "queend"
-               : folder.parent_path() / "bin/queend";
-}
-
 int exit_status(int status) {
     return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
@@ -95,6 +84,17 @@ void prepare_data_folder(const BrokerOptions& options) {
 }
 
 } // namespace
+
+/// queen-bench is in bin/ with queend, and the test programs are in a folder beside it.
+std::string default_program() {
+    if (kOwnProgram.empty()) {
+        throw std::runtime_error("cannot read /proc/self/exe to find queend");
+    }
+    const auto folder = kOwnProgram.parent_path();
+    return std::filesystem::is_regular_file(folder / "queend")
+               ? folder / "queend"
+               : folder.parent_path() / "bin/queend";
+}
 
 BrokerProcess::BrokerProcess(BrokerOptions options, Unready) : options_(std::move(options)) {
     if (!options_.data_directory.empty()) { // the broker works in /

@@ -12,6 +12,9 @@
 
 namespace queen::test {
 
+/// The path of the built queend.
+std::string default_program();
+
 struct BrokerOptions {
     std::string config;                     ///< YAML text; "" starts without a file
     std::string data_directory;             ///< given as --data unless ""
