@@ -573,21 +573,6 @@ CREATE TYPE settlement AS (
     tid tid                                     -- of the locked cursor; null if it has to be looked up
 );
 
-CREATE TYPE short_key AS (
-    id uuid,
-    last_offset bigint,
-    jobs_to bigint,
-    tid tid,                                    -- of its cursor
-    first_new bigint,
-    unfinished integer,
-    due timestamp with time zone,               -- the cursor's deadline
-    running bigint,                             -- null if none run, or if no source asks for the load
-    running_limit integer,
-    weight integer,
-    lease_time integer,
-    limits pop_limits
-);
-
 CREATE TYPE staged_frame AS (
     id bigint,
     segment integer,
@@ -660,6 +645,26 @@ CREATE TYPE stream_cycle AS (
     consumer_group text,
     messages integer,
     release boolean
+);
+
+CREATE TYPE taken AS (
+    pop integer,
+    partition_id uuid,
+    first bigint,
+    last bigint,
+    behind bigint,                              -- the messages of the partition after them
+    lease_ms bigint,
+    oldest timestamp with time zone             -- when the first of those was stored; null unless the pop's source asks for the load
+);
+
+CREATE TYPE taken_key AS (
+    keyed boolean,
+    weighted boolean,
+    wait_ms bigint,                             -- until the cursor may deliver a message again
+    running bigint,                             -- before these pops; null unless a source asks for the load
+    running_limit integer,
+    weight integer,                             -- null unless a source asks for the load
+    jobs claimed_job_v2[]
 );
 
 CREATE TYPE task_bucket AS (

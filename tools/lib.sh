@@ -25,7 +25,7 @@ QUEEN_OTHER_TEST_PACKAGES=(
 QUEEN_SLOW_TEST_PACKAGES=(
     patroni etcd-server python3-etcd buildah mmdebstrap dpkg-dev file iproute2
     python3-build python3-pip python3-venv python3-setuptools python3-wheel
-    python3-sqlalchemy python3-asyncpg golang-go php-cli
+    python3-sqlalchemy python3-asyncpg golang-go php-cli valgrind
 )
 # The packages that come with a service, and its name. The tests start their own instances.
 declare -A QUEEN_SERVICES=(

@@ -53,10 +53,13 @@ void Callgrind::wrap(const std::string& program, std::string_view trigger,
                      const fs::path& wrapper) const {
     fs::create_directories(wrapper.parent_path());
     save(wrapper,
-         formatted("#!/bin/sh\nexec {0} --tool=callgrind --quiet --vgdb=no --dump-before={1} "
-                   "--toggle-collect={1} --collect-atstart=yes --callgrind-out-file={2} {3} \"$@\"\n",
-                   kValgrind, shell_word(trigger), shell_word((output_ / "%p").string()), shell_word(program)));
-    fs::permissions(wrapper, fs::perms::owner_exec | fs::perms::others_read | fs::perms::others_exec,
+         formatted(
+             "#!/bin/sh\nexec {0} --tool=callgrind --quiet --vgdb=no --dump-before={1} "
+             "--toggle-collect={1} --collect-atstart=yes --callgrind-out-file={2} {3} \"$@\"\n",
+             kValgrind, shell_word(trigger), shell_word((output_ / "%p").string()),
+             shell_word(program)));
+    fs::permissions(wrapper,
+                    fs::perms::owner_exec | fs::perms::others_read | fs::perms::others_exec,
                     fs::perm_options::add);
 }
 
@@ -83,7 +86,8 @@ std::int64_t Callgrind::count_broker(pid_t broker, std::uint16_t port,
     return earlier + collect(broker, profile, true);
 }
 
-std::int64_t Callgrind::count_backend(pid_t backend, test::SqlSession& sql, const fs::path& profile) const {
+std::int64_t Callgrind::count_backend(pid_t backend, test::SqlSession& sql,
+                                      const fs::path& profile) const {
     const std::int64_t earlier = collect(backend, {}, false);
     sql.script(formatted("select pg_log_backend_memory_contexts({})", backend));
     return earlier + collect(backend, profile, true);
@@ -99,7 +103,7 @@ std::int64_t Callgrind::collect(pid_t process, const fs::path& profile, bool wai
         }
         pause(kPollInterval);
         for (const auto& entry : fs::directory_iterator(output_)) {
-const fs::path& dump = entry.path();
+            const fs::path& dump = entry.path();
             const auto total = dump.stem() == std::to_string(process) && dump.has_extension()
                                    ? total_of(dump)
                                    : std::nullopt;

@@ -25,7 +25,8 @@ public:
     /// @param profile unless it is empty, receives them by function, for callgrind_annotate
     std::int64_t count_broker(pid_t broker, std::uint16_t port,
                               const std::filesystem::path& profile) const;
-    std::int64_t count_backend(pid_t backend, test::SqlSession& sql, const std::filesystem::path& profile) const;
+    std::int64_t count_backend(pid_t backend, test::SqlSession& sql,
+                               const std::filesystem::path& profile) const;
 
 private:
     void wrap(const std::string& program, std::string_view trigger,

@@ -45,11 +45,14 @@ public:
     /// The instructions of the broker and of its backends since the previous call.
     /// @param profile the start of the names of the files to keep; empty for none
     std::pair<std::int64_t, std::int64_t> count(const std::string& profile) {
-        const auto file = [&](const std::string& end) { return profile.empty() ? "" : profile + end; };
+        const auto file = [&](const std::string& end) {
+            return profile.empty() ? "" : profile + end;
+        };
         const auto broker = callgrind_.count_broker(broker_->pid(), port_, file(".broker"));
         std::int64_t postgres = 0;
         for (int n = 0; const std::string& pid : split(sql_->one(kBackends))) {
-            postgres += callgrind_.count_backend(std::stoi(pid), *sql_, file(formatted(".postgres{}", ++n)));
+            postgres += callgrind_.count_backend(std::stoi(pid), *sql_,
+                                                 file(formatted(".postgres{}", ++n)));
         }
         return {broker, postgres};
     }
@@ -81,7 +84,8 @@ private:
 InstructionCount count_round(Servers& servers, Traffic& traffic, const Workload& workload,
                              const InstructionOptions& options) {
     const Statistics& statistics = traffic.statistics();
-    const std::int64_t& messages = workload.consumers > 0 ? statistics.delivered : statistics.pushed;
+    const std::int64_t& messages =
+        workload.consumers > 0 ? statistics.delivered : statistics.pushed;
     const std::int64_t first_request = statistics.requests, first_message = messages;
     const auto is_over = [&] { return statistics.requests >= first_request + options.requests; };
     if (!traffic.run_until(now() + options.run.stall_timeout, is_over) || statistics.errors > 0 ||

@@ -27,6 +27,7 @@ queen_library(broker
     claims/claimed_segments.cpp
     claims/claims.cpp
     claims/consumer_batches.cpp
+    claims/flat_rows.cpp
     claims/pop_size.cpp
     long_polling/announce.cpp
     long_polling/gathering.cpp

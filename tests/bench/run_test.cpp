@@ -45,6 +45,14 @@ TEST(BenchProgram, TheSuiteVerifiesEveryRowAndMeasuresItsBaselines) {
     }
 }
 
+TEST(BenchProgram, InstructionsCountsBothServersForEachRequest) {
+    const auto report = bench_report({"instructions", "--rows", "latency-pop", "--requests", "20"});
+    const json::Value row = report.root().at(0);
+    EXPECT_EQ(number(row["requestsPerMessage"]), 2);
+    EXPECT_GT(number(row["broker"]), 10'000);
+    EXPECT_GT(number(row["postgres"]), number(row["broker"]));
+}
+
 TEST(BenchProgram, RatiosRunsEveryDeduplicationCase) {
     const auto report = bench_report(
         {"ratios", "--rows", "dedup", "--window", "1000", "--pushes", "4", "--duration", "1m"});

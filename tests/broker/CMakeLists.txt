@@ -17,7 +17,7 @@ function(queen_feature_tests folder)
 endfunction()
 
 queen_feature_tests(ack SHARED consumers late_acks rejections)
-queen_feature_tests(claim ALONE claim_oracle missing_key scheduling short_paths SLOW claim_oracle short_paths)
+queen_feature_tests(claim ALONE claim_oracle missing_key scheduling flat_paths SLOW claim_oracle flat_paths)
 queen_feature_tests(conditions ALONE alarms alert incidents levels onsets outages progress SLOW progress)
 queen_feature_tests(dead_letters SHARED cancelled_dead replays revival_order)
 queen_feature_tests(declarations SHARED queues ALONE declarations versions_model SLOW versions_model)

@@ -29,7 +29,8 @@ DECLARE
 BEGIN
     IF v_keys <> '{}' THEN
         SELECT v.partition INTO o_key
-        FROM queen.log_consume_v5('{}', ARRAY[v_pop], v_keys, NULL, false, NULL, false) r, unnest((r.result).verdicts) v
+        FROM queen.consume('{}', ARRAY[v_pop], v_keys, NULL, false, NULL, NULL, false, true) r,
+             unnest((r.result).verdicts) v
         WHERE v.state = 'took';
         RAISE SQLSTATE 'TUNDO';
     END IF;

@@ -95,7 +95,7 @@ public:
         };
         const auto lean =
             effect("unnest(queen._complete(array[tests.completion($2, 'g', $3, $4, $5, "
-                   "$1)], queen._clock(), false)) where $6::bool is not null");
+                   "$1)], queen._clock())) where $6::bool is not null");
         const bool holds = model_.held() && model_.worker == by && first > model_.committed &&
                            last <= model_.batch_end;
         RC_ASSERT(lean.empty() != holds);

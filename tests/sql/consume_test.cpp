@@ -1,4 +1,4 @@
-// The short paths of log_consume_v5 against the general functions.
+// The flat statements of queen.consume against the general functions.
 #include "sql/deliveries_fixture.hpp"
 
 #include <algorithm>
@@ -70,6 +70,23 @@ TEST_F(Consume, AnAckFreesItsPartitionForAPopOfTheSameStatement) {
     EXPECT_EQ(summary(), "1:released 1:took 1-2");
     EXPECT_EQ(cursor("worker_id"), "second");
     EXPECT_EQ(sql.one("select tests.renew_lease('second', 9) ->> 'renewed'"), "1");
+}
+
+TEST_F(Consume, AcksInOrderNeedNoGeneralFunction) {
+    for (const bool shared : {false, true}) {
+        sql.script("begin; alter function queen._complete_batches rename to absent;"
+                   "alter function queen._complete_individually rename to missing");
+        configure("q", shared ? R"({"ordering":"none"})" : "{}");
+        fill(0, 3);
+        register_group();
+        consume({.pops = {{"first", {"p"}, 3}}, .shared = shared});
+        consume({.runs = {{pid(), "first", 0, 0}}});
+        EXPECT_EQ(summary(), "1:acked");
+        consume({.runs = {{pid(), "first", 1, 2}}});
+        EXPECT_EQ(summary(), "1:released");
+        EXPECT_EQ(cursor("committed"), "2");
+        sql.script("rollback");
+    }
 }
 
 TEST_F(Consume, OnlyOneOfTwoPopsGetsAnOrderedPartition) {

@@ -114,7 +114,48 @@ BEGIN
         ORDER BY v.ordinality, c.ordinality);
 END $$;
 
--- log_consume_v5, with a row for each ack, claim and segment.
+-- The pops that a flat statement has served, as the general claim reports them.
+CREATE FUNCTION tests.widened(
+    p_taken queen.taken[], k queen.taken_key, p_segments queen.claimed_segment[], p_pops queen.pop_v2[],
+    p_candidates queen.candidate[], p_offers queen.offers)
+RETURNS queen.pop_result LANGUAGE sql AS $$
+    SELECT array_agg(CASE WHEN s.shared
+                          THEN ROW(t.pop, true, false, false, 0, 0, 0, true, k.keyed, k.running_limit IS NOT NULL, false,
+                                   k.weighted, NULL)::queen.pop_limits
+                          ELSE queen._batch_limits(t.pop, true, false, false, 0, 0, 0) END),
+           array_agg(CASE WHEN p_offers.want_load[t.pop] THEN queen._with_load(
+                              v, t.behind, coalesce(t.oldest, queen._clock()),
+                              CASE WHEN s.shared THEN coalesce(k.running, 0) + t.last - (p_taken[1]).first + 1 END,
+                              k.running_limit, k.weight)
+                          ELSE v END),
+           array_agg(ROW(t.pop, s.place, t.partition_id, 'delivered', t.lease_ms,
+                         CASE WHEN s.shared THEN queen._span(t.first, t.last) END, t.first, t.last,
+                         (SELECT max(g.base_offset) FROM unnest(p_segments) g
+                          WHERE g.partition_id = t.partition_id AND g.base_offset <= t.first),
+                         t.last - t.first + 1, 1, 0, 0, NULL, false,
+                         (SELECT array_agg(j) FROM unnest(k.jobs) j WHERE j."offset" BETWEEN t.first AND t.last)
+                     )::queen.granted)
+    FROM unnest(p_taken) t,
+         LATERAL (SELECT k.keyed IS NOT NULL AS shared, (p_pops[t.pop]).first_candidate AS place) s,
+         queen._new_verdict(t.pop, s.place, p_candidates[s.place], t.partition_id, 'took', s.shared,
+                            coalesce(k.wait_ms, t.lease_ms), t.last + t.behind, t.behind = 0) v
+$$;
+
+-- queen.consume, with the results of both paths in one form.
+CREATE FUNCTION tests.consumed(
+    p_completions queen.completion[], p_pops queen.pop_v2[], p_candidates queen.candidate[], p_offers queen.offers,
+    p_wait boolean, p_cached bytea, p_shared boolean, p_general boolean = false)
+RETURNS TABLE (acks queen.ack_result[], result queen.pop_result, segment queen.claimed_segment) LANGUAGE sql AS $$
+    SELECT o.*
+    FROM queen.consume(p_completions, p_pops, p_candidates, p_offers, p_wait, NULL, p_cached, p_shared, p_general) r, LATERAL (
+        SELECT r.acks, CASE WHEN r.taken <> '{}' THEN queen._merged(
+                   tests.widened(r.taken, r.key, r.segments, p_pops, p_candidates, p_offers), r.result) ELSE r.result END,
+               r.segment
+        UNION ALL
+        SELECT NULL, NULL, g FROM unnest(r.segments) g) o
+$$;
+
+-- The same with a row for each ack, claim and segment.
 CREATE FUNCTION tests.consume(
     p_completions queen.completion[], p_pops queen.pop_v2[], p_candidates queen.candidate[], p_wait boolean,
     p_cached bytea, p_shared boolean = false)
@@ -123,7 +164,7 @@ LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
     RETURN QUERY
     SELECT o.*
-    FROM queen.log_consume_v5(p_completions, p_pops, p_candidates, NULL, p_wait, p_cached, p_shared) r, LATERAL (
+    FROM tests.consumed(p_completions, p_pops, p_candidates, NULL, p_wait, p_cached, p_shared) r, LATERAL (
         SELECT unnest(r.acks), NULL::tests.claim_row, NULL::queen.claimed_segment
         UNION ALL
         SELECT NULL, unnest(tests.claim_rows(r.result)), NULL WHERE (r.result).limits IS NOT NULL
@@ -131,7 +172,7 @@ BEGIN
         SELECT NULL, NULL, r.segment WHERE (r.segment).partition_id IS NOT NULL) o;
 END $$;
 
--- The general claims without the short paths, with the settings that they inherit from log_consume_v5.
+-- The general claims without the flat statements, with the settings that they inherit from queen.consume.
 CREATE FUNCTION tests.claims(p_pops queen.pop_v2[], p_candidates queen.candidate[])
 RETURNS tests.claim_row[] LANGUAGE plpgsql
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off

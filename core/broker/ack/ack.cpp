@@ -122,7 +122,7 @@ public:
         for (const CursorAcks& set : sets_) {
             if (auto found = set.locate(parts_.registry)) {
                 late_ = late_ || found->late;
-                Located& located = located_[found->origin.shared_queue];
+                Located& located = located_[found->shared_queue];
                 located.sets.push_back(&set);
                 located.completions.push_back(std::move(found->completion));
             } else {

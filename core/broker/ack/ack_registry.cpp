@@ -41,9 +41,10 @@ std::size_t size_of(const std::vector<AckRegistry::Span>& spans) {
                                  [](const auto& span) { return size_of(span); });
 }
 
-std::size_t bytes_of(const std::string& key, std::size_t worker, std::size_t spans,
-                     std::size_t hashes) {
-    return kLeaseOverhead + key.size() + worker + (spans - 1) * sizeof(AckRegistry::Span) +
+std::size_t bytes_of(const std::string& key, std::size_t worker, const AckRegistry::Origin& origin,
+                     std::size_t spans, std::size_t hashes) {
+    return kLeaseOverhead + key.size() + worker + origin.queue.size() + origin.partition.size() +
+           (spans - 1) * sizeof(AckRegistry::Span) +
            hashes * (sizeof(TxnHash) + sizeof(std::uint32_t));
 }
 
@@ -133,7 +134,7 @@ void AckRegistry::remember(const Key& key, std::string_view worker, std::vector<
         sweep(now);
         next_sweep_ = now + kSweepEvery;
     }
-    const auto bytes = bytes_of(text, worker.size(), offsets.size(), hashes.size());
+    const auto bytes = bytes_of(text, worker.size(), origin, offsets.size(), hashes.size());
     if (bytes > options_.bytes) {
         return;
     }
@@ -146,7 +147,7 @@ void AckRegistry::remember(const Key& key, std::string_view worker, std::vector<
         now + (lease ? SteadyTime::duration(*lease) + kGrace : SteadyTime::duration(kUnknownLease));
     place->second = {.worker = std::string(worker),
                      .offsets = std::move(offsets),
-                     .origin = origin,
+                     .origin = std::move(origin),
                      .hashes = std::move(hashes),
                      .by_hash = std::move(by_hash),
                      .delivered_at = now,
@@ -218,8 +219,8 @@ AckRegistry::Stats AckRegistry::stats() const {
 
 void AckRegistry::drop(Entries::iterator place) {
     const auto& entry = place->second;
-    stats_.bytes -=
-        bytes_of(place->first, entry.worker.size(), entry.offsets.size(), entry.hashes.size());
+    stats_.bytes -= bytes_of(place->first, entry.worker.size(), entry.origin, entry.offsets.size(),
+                             entry.hashes.size());
     by_expiry_.erase(entry.expiry);
     entries_.erase(place);
 }

@@ -53,6 +53,7 @@ public:
         bool individual; ///< each message is acknowledged by itself
         /// Identifies a queue without ordering, whose consumers all lock the same cursors.
         std::optional<std::size_t> shared_queue;
+        std::string queue, partition;
     };
     struct Found {
         std::vector<Span> ranges; ///< ascending; only one for a cumulative batch

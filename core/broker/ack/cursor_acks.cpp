@@ -51,8 +51,10 @@ std::optional<LocatedCompletion> CursorAcks::locate(AckRegistry* registry) const
                               {std::move(found->ranges)},
                               found->origin.individual,
                               duration(),
-                              found->leased_for},
-                             found->origin,
+                              found->leased_for,
+                              std::move(found->origin.queue),
+                              std::move(found->origin.partition)},
+                             found->origin.shared_queue,
                              found->late};
 }
 

@@ -24,8 +24,8 @@ struct LeasedCursor {
 
 struct LocatedCompletion {
     Completion completion;
-    AckRegistry::Origin origin;
-    bool late; ///< the lease may have expired
+    std::optional<std::size_t> shared_queue; ///< see AckRegistry::Origin
+    bool late;                               ///< the lease may have expired
 };
 
 /// It refers to an AckItem and its hash.

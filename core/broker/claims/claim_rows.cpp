@@ -100,19 +100,9 @@ CandidateState state_of(VerdictRow& row, bool with_load, const ClockPair& now) {
     return state;
 }
 
-} // namespace
-
-std::vector<std::optional<ClaimResult>> read_claims(std::span<ConsumedRow> rows,
-                                                    std::span<const ClaimTerms> pops,
-                                                    ClaimedSegments& segments) {
-    std::vector<std::optional<ClaimResult>> results(pops.size());
-    if (rows.empty() || !rows.front().result) {
-        return results;
-    }
-    for (ConsumedRow& row : rows.subspan(1)) {
-        segments.add(std::move(row.segment).value());
-    }
-    auto& [limits, verdicts, claims] = *rows.front().result;
+void read_general(PopRows& rows, std::span<const ClaimTerms> pops, ClaimedSegments& segments,
+                  std::vector<std::optional<ClaimResult>>& results) {
+    auto& [limits, verdicts, claims] = rows;
     for (const LimitsRow& row : limits) {
         add_limits(results.at(row.pop - 1), row);
     }
@@ -136,6 +126,29 @@ std::vector<std::optional<ClaimResult>> read_claims(std::span<ConsumedRow> rows,
         } else if (verdict.state != "took" || result.partitions.size() > batches) {
             result.states.push_back(state_of(verdict, pop.wants_load, now));
         }
+    }
+}
+
+} // namespace
+
+std::vector<std::optional<ClaimResult>> read_claims(std::span<ConsumedRow> rows,
+                                                    std::span<const ClaimTerms> pops,
+                                                    ClaimedSegments& segments,
+                                                    std::span<const ListClaim* const> claims) {
+    std::vector<std::optional<ClaimResult>> results(pops.size());
+    if (rows.empty()) {
+        return results;
+    }
+    ConsumedRow& first = rows.front();
+    for (SegmentRow& segment : first.segments) {
+        segments.add(std::move(segment));
+    }
+    for (ConsumedRow& row : rows.subspan(1)) {
+        segments.add(std::move(row.segment).value());
+    }
+    read_taken(first.taken, first.key, claims, segments, results);
+    if (first.result) {
+        read_general(*first.result, pops, segments, results);
     }
     for (std::size_t i = 0; i < pops.size(); ++i) {
         if (results[i]) {

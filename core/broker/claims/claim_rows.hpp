@@ -4,6 +4,7 @@
 #include "broker/claims/claimed_segments.hpp"
 #include "broker/claims/claims.hpp"
 #include "broker/claims/completion.hpp"
+#include "broker/claims/flat_rows.hpp"
 
 namespace queen::broker {
 
@@ -61,16 +62,21 @@ struct PopRows {
     QUEEN_SQL_ROW(pop_result, limits, verdicts, claims)
 };
 
-/// A row of log_consume_v5. The first has the acks and the result, and each other one a segment.
+/// The first row of `consume` has all but `segment`, and each other one only that.
 struct ConsumedRow {
     std::vector<AckEffect> acks;
     std::optional<PopRows> result;
     std::optional<SegmentRow> segment;
+    std::vector<TakenRow> taken;
+    std::vector<SegmentRow> segments; ///< of `taken`
+    std::optional<TakenKey> key;      ///< of `taken`, if that has no ordering
 };
 
 /// Returns the result of each pop; nullopt for one that was not served.
+/// @param claims one for each pop; a scan has none
 std::vector<std::optional<ClaimResult>> read_claims(std::span<ConsumedRow> rows,
                                                     std::span<const ClaimTerms> pops,
-                                                    ClaimedSegments& segments);
+                                                    ClaimedSegments& segments,
+                                                    std::span<const ListClaim* const> claims = {});
 
 } // namespace queen::broker

@@ -26,7 +26,7 @@ public:
 
     /// Names a partition that the statement is likely to claim. It needs a cache.
     void expect(const SegmentCache::Partition& partition) { cache_->find(partition, held_); }
-    /// The argument p_cached of the SQL function _claimed_segments.
+    /// The argument p_cached of the SQL function _segment_row.
     std::string listing() const;
     void add(SegmentRow row);
     /// Appends claimed messages to their batch, without their contents. Retention may have deleted

@@ -11,13 +11,19 @@ using namespace store;
 /// A group's first pop creates its cursors in the whole queue, which may take long.
 constexpr QueryOptions kRegisters{.lane = Lane::pop, .limit = StatementClass::seed};
 
+/// The columns of a ConsumedRow that only a flat claim fills.
+#define QUEEN_NOTHING_TAKEN                                                                        \
+    ", null::queen.taken[], null::queen.claimed_segment[], null::queen.taken_key "
+
 const Query<std::vector<ConsumedRow>(Text queue, ClaimTerms, Text extent, bool create)> kScanQueue{
     "pop_wildcard",
-    "select * from queen.log_with_segments_v3(queen.log_claim_queue_v5($1, $2, $3, $4, true))",
+    "select *" QUEEN_NOTHING_TAKEN
+    "from queen.log_with_segments_v3(queen.log_claim_queue_v5($1, $2, $3, $4, true))",
     kRegisters};
 const Query<std::vector<ConsumedRow>(Text ns, Text task, ClaimTerms, Text extent)> kScanLabels{
     "pop_discover",
-    "select * from queen.log_with_segments_v3(queen.log_claim_labels_v5($1, $2, $3, $4))",
+    "select *" QUEEN_NOTHING_TAKEN
+    "from queen.log_with_segments_v3(queen.log_claim_labels_v5($1, $2, $3, $4))",
     kRegisters};
 
 const Query<void(Tenant, Text queue, Text partition, Text ns, Text task, Text group, Text mode,

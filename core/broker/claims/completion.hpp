@@ -13,6 +13,7 @@ struct Completion {
     bool individual = false; ///< they were delivered in a per-message mode
     std::optional<std::chrono::nanoseconds> duration{}; ///< see plugin::Running
     std::optional<std::chrono::nanoseconds> leased_for{};
+    std::string queue{}, partition{}; ///< of the delivery
     QUEEN_SQL_ROW(completion, tenant, partition_id, consumer_group, lease, offsets, individual)
 };
 

@@ -5,6 +5,8 @@
 #include "model/names.hpp"
 #include "store/database.hpp"
 
+#include <set>
+
 namespace queen::broker {
 namespace {
 
@@ -38,11 +40,11 @@ struct SourceOffers {
 
 using Consume = Query<std::vector<ConsumedRow>(
     Completions, std::vector<ClaimTerms>, std::vector<Candidate>, std::optional<SourceOffers>,
-    bool wait, Bytea cached, bool shared, bool auto_ack)>;
+    bool wait, std::optional<Candidate> only, Bytea cached, bool shared, bool auto_ack)>;
 
 // These differ only in their metrics and priority.
 constexpr const char* kConsumeText =
-    "select * from queen.log_consume_v5($1, $2, $3, $4, $5, $6, $7, $8)";
+    "select * from queen.consume($1, $2, $3, $4, $5, $6, $7, $8, $9)";
 const Consume kPopList{"pop_list", kConsumeText, {.lane = Lane::pop}};
 const Consume kListWithBacklogs{"pop_list_backlog", kConsumeText, {.lane = Lane::pop}};
 const Consume kPinned{"pop_specific", kConsumeText, {.lane = Lane::pop}};
@@ -69,12 +71,17 @@ public:
                             : offers_               ? kListWithBacklogs
                                                     : kPopList;
         QUEEN_TRY(auto rows, database.run(query(completions_, pops_, candidates_, offers_, wait,
-                                                cached, shared_, auto_ack_)
+                                                wait ? only_partition() : std::nullopt, cached,
+                                                shared_, auto_ack_)
                                               .until(deadline)
                                               .accepting_unreplicated(auto_ack_)));
-        results_ = read_claims(rows, pops_, segments_);
+        results_ = read_claims(rows, pops_, segments_, claims_);
         for (AckEffect& effect : rows.at(0).acks) {
             const std::size_t index = effect.n - 1;
+            if (effect.queue.empty()) { // the flat statement reads no names
+                effect.queue = completions_.at(index).queue;
+                effect.partition = completions_.at(index).partition;
+            }
             // An ack that covers its lease has freed room only in the queue's own limit.
             if (effect.freed && effect.covered && is_full(completions_.at(index), effect)) {
                 effect.freed = false;
@@ -96,6 +103,7 @@ private:
         if (claim.terms.wants_load || !claim.counts.empty()) {
             add_offer(claim);
         }
+        claims_.push_back(&claim);
         ClaimTerms& pop = pops_.emplace_back(claim.terms);
         pop.first_candidate = static_cast<std::int32_t>(candidates_.size() + 1);
         std::int32_t likely = std::min(pop.partitions, pop.messages);
@@ -119,6 +127,23 @@ private:
         ignore_priority.push_back(claim.ignores_priorities);
         want_load.resize(pops_.size());
         want_load.push_back(claim.terms.wants_load);
+    }
+
+    /// The partition of the cursor that every request needs first, if that is the same.
+    std::optional<Candidate> only_partition() const {
+        std::set<std::array<std::string_view, 4>> cursors;
+        for (const Completion& done : completions_) {
+            cursors.insert({done.tenant.text, done.consumer_group, done.queue, done.partition});
+        }
+        for (const ListClaim* claim : claims_) {
+            cursors.insert({claim->terms.tenant.text, claim->terms.consumer_group, claim->queue,
+                            claim->partitions.front()});
+        }
+        if (cursors.size() != 1) {
+            return std::nullopt;
+        }
+        const auto& [tenant, group, queue, partition] = *cursors.begin();
+        return Candidate{queue, partition};
     }
 
     /// Whether a pop of this statement, which came after the acks, has left their queue at its
@@ -157,7 +182,8 @@ private:
     ClaimedSegments segments_;
     std::vector<Completion> completions_;
     std::vector<Candidate> candidates_;
-    std::vector<ClaimTerms> pops_;
+    std::vector<const ListClaim*> claims_;
+    std::vector<ClaimTerms> pops_; ///< one for each of those
     std::optional<SourceOffers> offers_;
     bool auto_ack_ = false; ///< of any pop
     bool pinned_ = true;    ///< all pops

@@ -8,8 +8,9 @@ namespace {
 
 // Times are multiples of `gather`, and rates are messages in that time.
 constexpr double kPeriod = 10;
-/// A little under two, so that chance rarely ends the holds at a rate just above two.
-constexpr double kBusyRate = 1.6;
+/// A little under five, so that chance rarely ends the holds at a rate just above five. At half
+/// of that, holds would save a twentieth of a core, and make the wait seven times as long.
+constexpr double kBusyRate = 4.2;
 /// Trials then cost a twentieth of the rate of a chain, or of the saving. They are more frequent
 /// at first, unless the loss is clear.
 constexpr int kLongestInterval = 19;

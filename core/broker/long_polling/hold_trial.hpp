@@ -15,7 +15,7 @@ namespace queen::broker {
 /// @thread one at a time
 class HoldTrial {
 public:
-    /// Whether about two messages or more arrived per `gather` in the last period.
+    /// Whether about five messages or more arrived per `gather` in the last period.
     bool is_busy() const noexcept { return busy_; }
     bool holds() const noexcept { return current_.holds; }
 

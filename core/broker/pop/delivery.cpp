@@ -59,7 +59,8 @@ std::vector<OffsetRange> offsets_of(const ClaimedPartition& batch) {
 AckRegistry::Origin origin_of(std::string_view tenant, const ClaimedPartition& batch) {
     return {batch.mode != Mode::cumulative,
             batch.mode == Mode::shared ? std::optional(shared_queue_id(tenant, batch.queue))
-                                       : std::nullopt};
+                                       : std::nullopt,
+            batch.queue, batch.partition};
 }
 
 std::string_view payload_of(const ClaimedSegment& segment, const Frame& frame, std::size_t index) {

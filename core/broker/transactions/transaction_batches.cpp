@@ -310,7 +310,7 @@ std::optional<Member> TransactionBatches::admit(const PreparedTransaction& trans
     std::set<std::string_view> unproven(required.begin(), required.end());
     for (const CursorAcks& acks : member.acks) {
         const auto run = acks.locate(parts_.registry);
-        if (!run || run->origin.individual) {
+        if (!run || run->completion.individual) {
             return std::nullopt;
         }
         member.runs.push_back(run->completion);

@@ -62,11 +62,8 @@ std::string shorten_fields(std::string_view bytes, const Head& head) {
     return text;
 }
 
-} // namespace
-
-Result<Request> parse_head(std::string_view bytes, const Head& head) {
-    const std::string_view method = bytes.substr(head.begin, head.method_bytes);
-    const std::string_view target = bytes.substr(head.target_begin, head.target_bytes);
+/// Checks that Poco reads a head as the gate has.
+Result<void> confirm(std::string_view bytes, const Head& head, const Request& request) {
     std::string_view text = bytes.substr(head.begin, head.end - head.begin);
     std::string shortened;
     if (text.size() > Gate::kValueBytes) { // the request still gets the whole values, from `bytes`
@@ -78,32 +75,49 @@ Result<Request> parse_head(std::string_view bytes, const Head& head) {
         Poco::Net::HTTPRequest parsed;
         parsed.setFieldLimit(0); // the gate counted
         parsed.read(in);
-        if (parsed.getMethod() != method || parsed.getURI() != target) {
+        if (parsed.getMethod() != request.method ||
+            parsed.getURI() != bytes.substr(head.target_begin, head.target_bytes) ||
+            parsed.size() != request.headers.size()) {
             return fail(Errc::invalid_argument, "the request headers are ambiguous");
         }
-        Request request;
-        request.method = parsed.getMethod();
-        const std::string_view local = target == "*" ? target : origin_form(target).value_or("/");
-        const std::size_t mark = std::min(local.find('?'), local.size());
-        request.path = mark == 0 ? "/" : std::string(local.substr(0, mark));
-        request.query = std::string(local.substr(std::min(mark + 1, local.size())));
-        // Fields come from the bytes the gate judged: Poco decodes encoded words in values
-        // (`=?UTF-8?Q?=0D=0A?=`), after which a value may hold anything, line ends included.
-        request.headers.reserve(parsed.size());
-        for (std::size_t at = head.fields_begin; at < head.end - 2;) {
-            const std::size_t end = bytes.find("\r\n", at);
-            const Field field = split_field(bytes.substr(at, end - at));
-            request.headers.emplace_back(field.name, field.value);
-            at = end + 2;
-        }
-        if (request.headers.size() != parsed.size()) {
-            return fail(Errc::invalid_argument, "the request headers are ambiguous");
-        }
-        return request;
+        return {};
     } catch (const Poco::Exception& error) {
         return fail(Errc::invalid_argument,
                     "the request headers cannot be parsed: " + error.displayText());
     }
+}
+
+} // namespace
+
+Result<Request> parse_head(std::string_view bytes, const Head& head) {
+    constexpr std::size_t kUsualFields = 8;
+    const std::string_view target = bytes.substr(head.target_begin, head.target_bytes);
+    const std::string_view local = target == "*" ? target : origin_form(target).value_or("/");
+    const std::size_t mark = std::min(local.find('?'), local.size());
+    Request request;
+    request.method = bytes.substr(head.begin, head.method_bytes);
+    request.path = mark == 0 ? "/" : local.substr(0, mark);
+    request.query = local.substr(std::min(mark + 1, local.size()));
+    // Fields come from the bytes the gate judged: Poco decodes encoded words in values
+    // (`=?UTF-8?Q?=0D=0A?=`), after which a value may hold anything, line ends included.
+    request.headers.reserve(kUsualFields);
+    for (std::size_t at = head.fields_begin; at < head.end - 2;) {
+        const std::size_t end = bytes.find("\r\n", at);
+        const Field field = split_field(bytes.substr(at, end - at));
+        request.headers.emplace_back(field.name, field.value);
+        at = end + 2;
+    }
+    // Clients repeat their heads, and Poco would take a tenth of the broker's time for them.
+    thread_local std::array<std::size_t, 1024> confirmed{};
+    const std::size_t hash =
+        std::hash<std::string_view>()(bytes.substr(head.begin, head.end - head.begin));
+    if (std::size_t& known = confirmed[hash % confirmed.size()]; known != hash) {
+        if (auto same = confirm(bytes, head, request); !same) {
+            return fail(std::move(same.error()));
+        }
+        known = hash;
+    }
+    return request;
 }
 
 bool has_body(int status) noexcept {

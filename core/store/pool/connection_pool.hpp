@@ -1,10 +1,12 @@
 #pragma once
 #include "base/clock.hpp"
+#include "store/pool/job_queue.hpp"
 #include "store/pool/session.hpp"
 
 #include <algorithm>
 #include <functional>
 #include <memory>
+#include <ranges>
 #include <utility>
 #include <vector>
 
@@ -24,6 +26,7 @@ public:
         bool ever_open = false;
         bool retired = false; ///< closes at its check-in
         SteadyTime used_at{};
+        std::array<std::uint64_t, kLanes> uses{}; ///< since it was opened
     };
 
     ConnectionPool(std::size_t size, const std::function<std::unique_ptr<Session>()>& make)
@@ -50,8 +53,17 @@ public:
         return count([](const Connection& each) { return each.live; }) > 0;
     }
 
-    /// Takes the open connection that was used last, or a closed one if none is idle.
-    Connection& check_out() { return check_out(std::prev(idle_.end())); }
+    /// Takes the open connection that the lane has used most, or a closed one if none is idle.
+    /// Each connection plans a function again, which costs as much as a hundred calls of it.
+    Connection& check_out(Lane lane) {
+        const auto uses = [lane](const Connection* each) {
+            return each->open ? each->uses[index_of(lane)] : 0;
+        };
+        const auto best = std::ranges::max_element(idle_ | std::views::reverse, {}, uses);
+        Connection& connection = check_out(std::prev(best.base()));
+        ++connection.uses[index_of(lane)];
+        return connection;
+    }
     /// Requires that a closed connection is idle.
     Connection& check_out_closed() { return check_out(idle_.begin()); }
 
@@ -101,6 +113,9 @@ private:
         Connection& connection = **position;
         idle_.erase(position);
         connection.in_use = connection.live = true;
+        if (!connection.open) {
+            connection.uses = {};
+        }
         return connection;
     }
     std::size_t count(bool (*matches)(const Connection&)) const {

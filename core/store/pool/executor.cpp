@@ -136,7 +136,7 @@ void Executor::run_task(Lock& lock) {
 void Executor::run_job(Lock& lock, std::unique_ptr<Job> job) {
     ++dequeued_;
     const auto waited = clock_.now() - job->submitted;
-    Connection& connection = pool_.check_out();
+    Connection& connection = pool_.check_out(job->flow.lane);
     std::optional<Result<Rows>> result;
     threads_.unlocked(lock, [&] { result = execute(*job, connection); });
     jobs_.finished(job->flow);

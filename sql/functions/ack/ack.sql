@@ -98,37 +98,46 @@ END $$;
 -- Returns a result for each completion that it has applied, numbered by its position.
 --
 -- It skips a completion that is not the plain case, or whose partition is not the tenant's. The broker then calls
--- log_ack_v3, which reports the reason for each message. With p_wait, it waits briefly for the cursors unless the short
--- path applies.
+-- log_ack_v3, which reports the reason for each message. p_results are those that have been applied already.
 CREATE OR REPLACE FUNCTION queen._complete(
-    p_completions queen.completion[], p_now timestamptz, p_wait boolean)
-RETURNS queen.ack_result[]
+    p_completions queen.completion[], p_now timestamptz, INOUT p_results queen.ack_result[] DEFAULT '{}')
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_individual integer := 0;
-    v_result     queen.ack_result;
-    v_results    queen.ack_result[] := '{}';
+    v_first      queen.completion := p_completions[1];
+    v_completion queen.completion;
+    v_flat       boolean := v_first.individual;
+    v_leases     text[] := '{}';
+    v_individual boolean;
+    v_cumulative boolean;
 BEGIN
-    IF cardinality(p_completions) = 1 AND (p_completions[1]).individual THEN
-        v_result := queen._complete_run(p_completions[1], p_now);
-        IF v_result.n IS NOT NULL THEN
-            RETURN ARRAY[v_result];
+    IF v_flat AND cardinality(p_completions) > 1 THEN  -- it takes one cursor, and each lease once
+        FOREACH v_completion IN ARRAY p_completions LOOP
+            v_flat := v_completion.individual AND v_completion.lease <> ALL (v_leases)
+                      AND (v_completion.tenant, v_completion.partition_id, v_completion.consumer_group)
+                          = (v_first.tenant, v_first.partition_id, v_first.consumer_group);
+            EXIT WHEN v_flat IS NOT TRUE;
+            v_leases := array_append(v_leases, v_completion.lease);
+        END LOOP;
+    END IF;
+    IF v_flat THEN
+        p_results := queen._complete_flat_runs(p_completions, p_now);
+        IF cardinality(p_results) = cardinality(p_completions) THEN
+            RETURN;
         END IF;
     END IF;
-    IF p_wait THEN
-        PERFORM queen._await_consumers(p_completions, '{}', '{}');
-        p_now := queen._clock();
-    END IF;
-    FOR i IN 1..cardinality(p_completions) LOOP
-        v_individual := v_individual + (p_completions[i]).individual::integer;
+    FOR i IN 1..cardinality(p_results) LOOP
+        p_completions[(p_results[i]).n] := NULL;
     END LOOP;
-    IF v_individual > 0 THEN
-        v_results := v_results || queen._complete_individually(p_completions, p_now);
+    FOREACH v_completion IN ARRAY p_completions LOOP
+        v_individual := v_individual OR v_completion.individual;
+        v_cumulative := v_cumulative OR NOT v_completion.individual;
+    END LOOP;
+    IF v_individual THEN
+        p_results := p_results || queen._complete_individually(p_completions, p_now);
     END IF;
-    IF v_individual < cardinality(p_completions) THEN
-        v_results := array_cat(v_results, queen._complete_batches(p_completions, p_now));
+    IF v_cumulative THEN
+        p_results := p_results || queen._complete_batches(p_completions, p_now);
     END IF;
-    RETURN v_results;
 END $$;
 
 -- Calls _ack for each cursor, in the lock order. p_messages and p_final are for dead letters. p_unstarted has the

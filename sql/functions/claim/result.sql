@@ -114,19 +114,11 @@ BEGIN
     RETURN ROW(a.limits || b.limits, a.verdicts || b.verdicts, a.claims || b.claims)::queen.pop_result;
 END $$;
 
--- The segments of some claims. The planner inlines this.
---
--- p_cached lists the broker's copies, with 40 bytes for each. A failover or a restore can put other messages
--- at the same offsets, even with the same timestamp if the clock was set back. A copy therefore counts only
--- until the server changes. With a null p_cached, no blob is read.
+-- The segments of some claims. p_cached is explained at _segment_row. The planner inlines this.
 CREATE OR REPLACE FUNCTION queen._claimed_segments(p_claims queen.granted[], p_cached bytea)
 RETURNS SETOF queen.claimed_segment
 LANGUAGE sql STABLE AS $$
-    SELECT g.partition_id, g.base_offset, g.end_offset, g.created_at, pg_postmaster_start_time(),
-           CASE WHEN position(uuid_send(g.partition_id) || int8send(g.base_offset)
-                              || timestamptz_send(g.created_at) || timestamptz_send(pg_postmaster_start_time())
-                              IN p_cached) = 0
-                THEN g.blob END
+    SELECT (queen._segment_row(g.partition_id, g.base_offset, g.end_offset, g.created_at, g.blob, p_cached)).*
     FROM unnest(p_claims) c,
          LATERAL (SELECT * FROM queen.log_segments g
                   WHERE g.partition_id = c.partition_id AND g.base_offset BETWEEN c.base_offset AND c.batch_end

@@ -1,7 +1,8 @@
 -- Keeps auto-ack from consuming a message that the broker cannot decrypt. SQL cannot read a segment, so an auto-ack pop
 -- gets a lease if its queue may hold encrypted messages. The broker completes those that it has decrypted.
 --
--- A broker passes p_confirms to an entry function whenever a pop has auto-ack. Without it, the function skips this work.
+-- A broker passes p_confirms to a scan, and p_general to consume, whenever a pop has auto-ack. Without them, those skip
+-- this work.
 
 -- Turns off auto-ack in the pops that need a lease, and returns their positions, or null if there are none.
 CREATE OR REPLACE FUNCTION queen._lease_ciphertext(

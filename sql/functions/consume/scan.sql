@@ -6,7 +6,7 @@ RETURNS queen.pop_result
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_bitmapscan = off SET enable_hashjoin = off
 SET enable_mergejoin = off SET enable_memoize = off AS $$
 BEGIN
-    RETURN queen._claim_pops(ARRAY[p_pop], p_candidates, '{1}', NULL, p_unordered, p_wait => false);
+    RETURN queen._claim_pops(ARRAY[p_pop], p_candidates, '{1}', NULL, p_unordered);
 END $$;
 
 -- Scans queues that the group is registered with. The result has p_limits, and only the verdicts that took something.
@@ -61,7 +61,7 @@ BEGIN
     RETURN ROW(p_limits || v_result.limits, v_verdicts, v_result.claims)::queen.pop_result;
 END $$;
 
--- A result and its segments, as the rows of log_consume_v5.
+-- A result and its segments, as the first columns of consume.
 CREATE OR REPLACE FUNCTION queen.log_with_segments_v3(p_result queen.pop_result)
 RETURNS TABLE (acks queen.ack_result[], result queen.pop_result, segment queen.claimed_segment)
 LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off

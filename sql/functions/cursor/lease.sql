@@ -1,4 +1,4 @@
--- Starts cumulative leases, and those of the short individual claim. grant.sql starts the others.
+-- Starts cumulative leases, and those of the flat claim without ordering. grant.sql starts the others.
 
 -- Leases cumulative batches, and returns the claims that it has leased. Of two claims on one cursor, it leases one.
 -- p_conflating are the candidates whose groups conflate. A claim without a batch_start is empty, and is not a delivery.
@@ -41,25 +41,26 @@ BEGIN
     WHERE c.ctid = (SELECT k.tid FROM queen._cursor(p_cursor.partition_id, p_cursor.consumer_group) k);
 END $$;
 
--- Leases consecutive new messages of the cursor at p_row, for which _delivers_new_next is true. p_due is its deadline
--- afterwards.
+-- Leases consecutive new messages of the cursor at p_row, for which _delivers_new_next is true. p_leases is parallel to
+-- p_taken, and p_due is the cursor's deadline afterwards.
 CREATE OR REPLACE FUNCTION queen._lease_new_messages(
-    p_row tid, p_claims queen.granted[], p_pops queen.pop_v2[], p_due timestamptz, p_tracks boolean, p_keyed boolean,
+    p_row tid, p_group text, p_taken queen.taken[], p_leases text[], p_due timestamptz, p_tracks boolean, p_keyed boolean,
     p_now timestamptz)
 RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
-    v_last queen.granted := p_claims[cardinality(p_claims)];
+    v_last queen.taken := p_taken[cardinality(p_taken)];
 BEGIN
-    INSERT INTO queen.log_runs (partition_id, consumer_group, priority, last_offset, offsets, state, lease, visible_at,
-                                first_at, charged_at, attempts, failures, expiries)
-    SELECT c.partition_id, (p_pops[c.pop]).consumer_group, 0, c.batch_end, c.offsets, 'leased', (p_pops[c.pop]).lease,
-           p_now + c.lease_ms * interval '1 ms', p_now, p_now, 1, 0, 0
-    FROM unnest(p_claims) c;
+    WITH leased AS (
+        INSERT INTO queen.log_runs (partition_id, consumer_group, priority, last_offset, offsets, state, lease, visible_at,
+                                    first_at, charged_at, attempts, failures, expiries)
+        SELECT t.partition_id, p_group, 0, t.last, int8multirange(int8range(t.first, t.last + 1)), 'leased',
+               p_leases[t.pop], p_now + t.lease_ms * interval '1 ms', p_now, p_now, 1, 0, 0
+        FROM unnest(p_taken) t)
     UPDATE queen.log_consumers k SET
-        unfinished = coalesce(k.unfinished, 0) + v_last.batch_end - coalesce(k.delivered_to, k.committed),
-        delivered_to = v_last.batch_end, shared = true, lease_expires_at = p_due, claims = (k.claims + 1) % 1000000,
+        unfinished = coalesce(k.unfinished, 0) + v_last.last - coalesce(k.delivered_to, k.committed),
+        delivered_to = v_last.last, shared = true, lease_expires_at = p_due, claims = (k.claims + 1) % 1000000,
         tracks = CASE WHEN k.tracks OR p_tracks THEN true END,
-        served_at = CASE WHEN p_keyed THEN queen._turn_time(p_now, v_last.messages, 1, 1) END
+        served_at = CASE WHEN p_keyed THEN queen._turn_time(p_now, (v_last.last - v_last.first + 1)::integer, 1, 1) END
     WHERE k.ctid = p_row;
 END $$;

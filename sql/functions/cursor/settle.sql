@@ -73,13 +73,19 @@ BEGIN
     FROM unnest(p_cursors, p_counts) AS u (tid, count) WHERE k.ctid = u.tid;
 END $$;
 
--- _write_completions for a cursor whose only run is completed.
-CREATE OR REPLACE FUNCTION queen._write_last_completion(p_cursor tid, p_run tid) RETURNS void
+-- The last step of _write_completions for one cursor. p_all says that it has no run left.
+CREATE OR REPLACE FUNCTION queen._count_completed(p_cursor tid, p_count integer, p_all boolean) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    DELETE FROM queen.log_runs r WHERE r.ctid = p_run;
-    UPDATE queen.log_consumers k SET
-        committed = k.delivered_to, total_consumed = k.total_consumed + k.unfinished, lease_expires_at = NULL,
-        delivered_to = NULL, shared = NULL, top_priority = NULL, tracks = NULL, unfinished = NULL, full_until = NULL
-    WHERE k.ctid = p_cursor;
+    IF p_all THEN
+        UPDATE queen.log_consumers k SET
+            committed = k.delivered_to, total_consumed = k.total_consumed + p_count, lease_expires_at = NULL,
+            delivered_to = NULL, shared = NULL, top_priority = NULL, tracks = NULL, unfinished = NULL, full_until = NULL
+        WHERE k.ctid = p_cursor;
+    ELSE
+        UPDATE queen.log_consumers k SET
+            committed = lower((queen._first_run(k.partition_id, k.consumer_group, k.top_priority, k.committed)).offsets) - 1,
+            unfinished = k.unfinished - p_count, total_consumed = k.total_consumed + p_count, full_until = NULL
+        WHERE k.ctid = p_cursor;
+    END IF;
 END $$;

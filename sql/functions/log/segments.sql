@@ -127,3 +127,33 @@ $$;
 -- The uncompressed bytes after which a statement serves no further pop.
 CREATE OR REPLACE FUNCTION queen._result_bytes() RETURNS bigint
 LANGUAGE sql IMMUTABLE AS $$ SELECT 16::bigint << 20 $$;
+
+-- A segment for the broker. The planner inlines this.
+--
+-- p_cached lists the broker's copies, with 40 bytes for each. A failover or a restore can put other messages
+-- at the same offsets, even with the same timestamp if the clock was set back. A copy therefore counts only
+-- until the server changes. With a null p_cached, no blob is read.
+CREATE OR REPLACE FUNCTION queen._segment_row(
+    p_pid uuid, p_base bigint, p_end bigint, p_at timestamptz, p_blob bytea, p_cached bytea)
+RETURNS queen.claimed_segment
+LANGUAGE sql STABLE AS $$
+    SELECT ROW(p_pid, p_base, p_end, p_at, pg_postmaster_start_time(),
+               CASE WHEN position(uuid_send(p_pid) || int8send(p_base) || timestamptz_send(p_at)
+                                  || timestamptz_send(pg_postmaster_start_time()) IN p_cached) = 0
+                    THEN p_blob END)::queen.claimed_segment
+$$;
+
+-- When the message at an offset was stored.
+CREATE OR REPLACE FUNCTION queen._stored_at(p_pid uuid, p_offset bigint) RETURNS timestamptz
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT g.created_at FROM queen.log_segments g WHERE g.partition_id = p_pid AND g.base_offset <= p_offset
+            ORDER BY g.base_offset DESC LIMIT 1);
+END $$;
+
+-- Whether a segment is still stored. It is VOLATILE, so that it sees what has committed since its caller began.
+CREATE OR REPLACE FUNCTION queen._still_stored(p_pid uuid, p_base bigint) RETURNS boolean
+LANGUAGE plpgsql VOLATILE AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM queen.log_segments g WHERE g.partition_id = p_pid AND g.base_offset = p_base);
+END $$;

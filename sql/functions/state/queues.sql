@@ -11,9 +11,11 @@ $$;
 CREATE OR REPLACE FUNCTION queen._is_stopped(q queen.queues) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT q.paused OR q.frozen $$;
 
--- Whether a queue can deliver a message as soon as it is stored.
+-- Whether a queue delivers a message as soon as it is stored.
 CREATE OR REPLACE FUNCTION queen._delivers_at_once(q queen.queues) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$ SELECT NOT queen._is_stopped(q) AND greatest(q.delayed_processing, q.window_buffer) = 0 $$;
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT NOT queen._is_stopped(q) AND q.delayed_processing = 0 AND q.window_buffer = 0 AND q.min_pop_wait_time = 0
+$$;
 
 -- The ages, in seconds, at which the two rules of functions/retention expire messages; null for a rule that is off.
 CREATE OR REPLACE FUNCTION queen._retention_age(q queen.queues) RETURNS integer

@@ -141,7 +141,7 @@ BEGIN
         v_completions := array_append(v_completions, (p_completions[i]).completion);
     END LOOP;
     IF cardinality(v_completions) > 0 THEN
-        acks := queen._complete(v_completions, p_now => v_now, p_wait => false);
+        acks := queen._complete(v_completions, v_now);
         IF cardinality(acks) <> cardinality(v_completions) THEN
             RAISE EXCEPTION 'QMULTI: two runs share a cursor' USING ERRCODE = '22023';
         END IF;

@@ -36,7 +36,7 @@ class Site:
                f"::{type_name}[]"
 
     def requests(self, completions, pops, candidates, pop_type="queen.pop_v2"):
-        """The first three arguments of log_consume_v5."""
+        """The first three arguments of queen.consume."""
         types = "queen.completion", pop_type, "queen.candidate"
         return ", ".join(map(self.array, types, (completions, pops, candidates)))
 

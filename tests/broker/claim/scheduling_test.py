@@ -27,8 +27,9 @@ def granted(queue, batch, counts, ignore_priority=False):
     offers = f"(array{json.dumps(list(counts.values()))}::integer[], array[{ignore_priority}], null)"
     claims = json.loads(broker.sql(f"""
         select coalesce(json_agg(c), '[]')
-        from queen.log_consume_v5('{{}}', array[{pop}]::queen.pop_v2[], array[{candidates}]::queen.candidate[],
-                                  {offers}::queen.offers, false, null, true) r, unnest((r.result).claims) c"""))
+        from queen.consume('{{}}', array[{pop}]::queen.pop_v2[], array[{candidates}]::queen.candidate[],
+                           {offers}::queen.offers, false, null, null, true, true) r,
+             unnest((r.result).claims) c"""))
     return [sum(claim["messages"] for claim in claims if claim["candidate"] == place + 1)
             for place in range(len(counts))]
 

@@ -28,7 +28,8 @@ TURN = f"""
         plan json;
     begin
         execute 'explain (analyze, buffers, wal, format json) select from '
-                'queen.log_consume_v5($1, $2, $3, null, true, '''', true) where (result).claims is not null'
+                'queen.consume($1, $2, $3, null, true, null, '''', true, false) '
+                'where cardinality((result).claims) > 0 or cardinality(taken) > 0'
         into plan using done, array[pop], array[(queue, n % keys)::queen.candidate];
         plan := plan -> 0 -> 'Plan';
         assert (plan ->> 'Actual Rows')::numeric = 1, 'the pop got no job';

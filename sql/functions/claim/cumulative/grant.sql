@@ -1,4 +1,4 @@
--- Writes the batches that either cumulative claim has decided on, and makes the result.
+-- Writes the batches that the cumulative claim has decided on, and makes the result.
 
 -- _lease_batches for pops of which some have auto-ack. It consumes their batches.
 CREATE OR REPLACE FUNCTION queen._consume_or_lease(

@@ -1,13 +1,6 @@
 -- The claim of queues that deliver message by message. This file divides a statement's pops into rounds, and applies
 -- the limit of each queue. round.sql runs a round.
 
--- Whether two pops of one queue have the same cursors and settings.
-CREATE OR REPLACE FUNCTION queen._pops_alike(a queen.pop_v2, b queen.pop_v2) RETURNS boolean
-LANGUAGE sql IMMUTABLE AS $$
-    SELECT (a.tenant, a.consumer_group, a.conflate, a.skip_window, a.max_deliveries)
-           IS NOT DISTINCT FROM (b.tenant, b.consumer_group, b.conflate, b.skip_window, b.max_deliveries)
-$$;
-
 -- Claims for the pops at the positions p_active, from their first candidates on, until the claims have p_bytes.
 --
 -- With p_only_unordered, it skips the pops whose queue or group is unknown, has ordering or conflates.

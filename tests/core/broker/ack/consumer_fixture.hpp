@@ -93,7 +93,7 @@ protected:
                           std::string(kDefaultTenant) + "', 'g', '" + worker +
                           "', 100000, 1, 67108864, 600, false, 'all', '', null, false, 1, "
                           "1, 0)::queen.pop_v2], array[('in', '" +
-                          partition + "')::queen.candidate], '{1}', null, false, false)).claims)");
+                          partition + "')::queen.candidate], '{1}', null, false)).claims)");
         registry_.remember({kDefaultTenant, parse_uuid(id).value(), "g"}, worker,
                            {{Offset{0}, Offset{messages - 1}}}, hashes, std::chrono::minutes(10));
         source_->marks.clear();

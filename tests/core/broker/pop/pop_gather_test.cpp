@@ -50,7 +50,7 @@ protected:
 };
 
 TEST_F(GatheringPops, TheMessagesOfABusyQueueShareOneClaim) {
-    load(5);
+    load(10);
     const auto before = claims();
     for (int worker = 0; worker < 3; ++worker) {
         open_pop();
@@ -66,19 +66,19 @@ TEST_F(GatheringPops, TheMessagesOfABusyQueueShareOneClaim) {
 }
 
 TEST_F(GatheringPops, AQuietQueueHoldsNothing) {
-    load(1);
+    load(5);
     EXPECT_FALSE(holds_the_next_message());
     EXPECT_FALSE(deliveries_.back().info().gathers);
 }
 
 TEST_F(GatheringPops, TheFirstMessageAfterAPauseIsNotHeld) {
-    load(5);
+    load(10);
     pass(26ms);
     EXPECT_FALSE(holds_the_next_message());
 }
 
 TEST_F(GatheringPops, APopWithoutTheParameterIsNotHeld) {
-    load(5);
+    load(10);
     open_pop(10, 0ms);
     arrive();
     EXPECT_EQ(results_, Names{"p*1"});
@@ -86,7 +86,7 @@ TEST_F(GatheringPops, APopWithoutTheParameterIsNotHeld) {
 }
 
 TEST_F(GatheringPops, APriorityEndsTheHold) {
-    load(5);
+    load(10);
     ASSERT_TRUE(holds_the_next_message());
     arrive(1, 3);
     EXPECT_EQ(results_, Names{"p*2"});
@@ -94,7 +94,7 @@ TEST_F(GatheringPops, APriorityEndsTheHold) {
 }
 
 TEST_F(GatheringPops, TheNextStepOfAWorkflowEndsTheHold) {
-    load(5);
+    load(10);
     for (const auto origin : {plugin::Origin::transaction, plugin::Origin::timer}) {
         ASSERT_TRUE(holds_the_next_message());
         arrive(1, 0, origin);
@@ -103,7 +103,7 @@ TEST_F(GatheringPops, TheNextStepOfAWorkflowEndsTheHold) {
 }
 
 TEST_F(GatheringPops, TheRestOfABacklogIsNotHeld) {
-    load(5);
+    load(10);
     open_pop();
     arrive(12);
     report_ready(2);
@@ -112,7 +112,7 @@ TEST_F(GatheringPops, TheRestOfABacklogIsNotHeld) {
 }
 
 TEST_F(GatheringPops, ABacklogWhoseMessagesTheSourceHasNotCountedIsNotHeld) {
-    load(5);
+    load(10);
     push("p", 10);
     source_->readiness = {plugin::ReadyState::ready, 2, 2};
     open_pop();
@@ -124,12 +124,12 @@ TEST_F(GatheringPops, ABacklogWhoseMessagesTheSourceHasNotCountedIsNotHeld) {
 
 TEST_F(GatheringPops, AQueueWithALimitHoldsNothing) {
     configure(R"({"ordering":"none","maxRunning":1000})");
-    load(5);
+    load(10);
     EXPECT_FALSE(holds_the_next_message());
 }
 
 TEST_F(GatheringPops, ASourceThatDoesNotCountCausesNoHold) {
-    load(5);
+    load(10);
     push("p");
     report_ready(0);
     open_pop();
@@ -137,7 +137,7 @@ TEST_F(GatheringPops, ASourceThatDoesNotCountCausesNoHold) {
 }
 
 TEST_F(GatheringPops, TheQueuesOwnWaitAppliesUnchanged) {
-    load(5);
+    load(10);
     pops_.configured(kDefaultTenant, queue_, {{0s, 0s, clock_.now()}, 5s});
     ASSERT_TRUE(holds_the_next_message());
     arrive(1, 3);
@@ -162,7 +162,7 @@ TEST_F(GatheringPops, AnAckEndsTheHoldsOnlyIfMessagesHaveWaitedForIt) {
         plugin::Readiness readiness;
         std::uint64_t waiting = 0;
     };
-    load(5);
+    load(10);
     const auto source = std::make_shared<OrderedSource>();
     sources_.replace({{"ordered", source}}, "ordered", {});
     const auto group = announcer_.gathering().find(key_, "g");
@@ -204,8 +204,8 @@ private:
 };
 
 TEST_F(HoldTrials, IndependentArrivalsAreHeld) {
-    EXPECT_GT(run(100, 100, 60s), 0.9);
-    EXPECT_GT(run(100, 100, 600s, true), 0.65);
+    EXPECT_GT(run(250, 250, 60s), 0.9);
+    EXPECT_GT(run(250, 250, 600s, true), 0.65);
     EXPECT_GT(run(1000, 1000, 600s, true), 0.9);
 }
 
@@ -219,11 +219,11 @@ TEST_F(HoldTrials, AFallingLoadIsNotTakenForTheirEffect) {
 }
 
 TEST_F(HoldTrials, SlowArrivalsAreNeverHeld) {
-    EXPECT_EQ(run(50, 50, 60s), 0);
+    EXPECT_EQ(run(100, 100, 60s, true), 0);
 }
 
 TEST_F(HoldTrials, ArrivalsThatWaitForTheConsumersAreHeldOnlyOnTrial) {
-    EXPECT_LT(run(40, 150, 60s), 0.06);
+    EXPECT_LT(run(40, 250, 60s), 0.06);
     EXPECT_LT(run(500, 570, 60s), 0.06);
 }
 

@@ -1,24 +1,26 @@
-"""Each short path against the general one, call by call from the same state."""
+"""Each flat path against the general one, call by call from the same state."""
 import random
 import uuid
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 
 from claim_history import KEYS, TENANT, History, Site
 from harness import Case, Queue, unique
 from support.seeds import seeded
+from support.waiting import eventually
 
 with_seeds = seeded(range(6), many=range(40))
-# For each short function: what it returns when it is switched off, and whether its result `r` shows that it applied.
-SHORT = {
-    "_claim_new_messages": ("null", "r.claims is not null"),
-    "_complete_run": ("null", "r.n is not null"),
+# For each flat function: what it returns when it is switched off, and whether its result `r` shows that it applied.
+FLAT = {
+    "_deliverable_segments": ("null", "r is not null"),
+    "_complete_flat_runs": ("'{}'", "r <> '{}'"),
     "_append_one": ("queen._append_many(array[$1], array[$2], $3)", "true"),
     "_insert_timers": ("null", "r is not null"),
 }
 
 
 def add_switch(name, general, applied):
-    """Wraps a function, so that the setting test.short switches it off, and test.applied lists its uses."""
+    """Wraps a function, so that the setting test.flat switches it off, and test.applied lists its uses."""
     parameters, result, count = site.rows("select pg_get_function_arguments(oid), pg_get_function_result(oid), "
                                           "pronargs from pg_proc where proname = %s", name)[0]
     site.database.execute(f"""
@@ -27,7 +29,7 @@ def add_switch(name, general, applied):
         declare
             r {result};
         begin
-            if current_setting('test.short', true) = 'off' then
+            if current_setting('test.flat', true) = 'off' then
                 return {general};
             end if;
             r := tests.{name}({", ".join(f"${n + 1}" for n in range(count))});
@@ -41,7 +43,7 @@ def add_switch(name, general, applied):
 def setUpModule():
     global site
     site = Site()
-    for name, switch in SHORT.items():
+    for name, switch in FLAT.items():
         add_switch(name, *switch)
     site.database.execute("create temporary table result (acks queen.ack_result[], pops queen.pop_result, "
                           "segment queen.claimed_segment) on commit delete rows")
@@ -67,16 +69,16 @@ def delivery_state(queue, ignored="nothing"):
     }
 
 
-class ShortPaths(Case):
+class FlatPaths(Case):
     maxDiff = 4000
 
     def setUp(self):
         self.applied = Counter()
 
     def compare(self, statement, queries):
-        """Runs a statement with the general paths and undoes it, and then runs it with the short ones."""
+        """Runs a statement with the general paths and undoes it, and then runs it with the flat ones."""
         with site.database.transaction(force_rollback=True):
-            site.database.execute("set local test.short = off")
+            site.database.execute("set local test.flat = off")
             expected = {"result": site.rows(statement), **site.texts(queries)}
         with site.database.transaction():
             actual = {"result": site.rows(statement), **site.texts(queries)}
@@ -86,11 +88,11 @@ class ShortPaths(Case):
         return applied
 
     def compare_consume(self, queue, requests, offers="null", wait=False):
-        # Pops that share a round all get its last state, whereas the short path gives each the state after itself.
+        # Pops that share a round all get its last state, whereas the flat path gives each the state after itself.
         verdicts = "v.*" if len(requests[1]) == 1 else "pop, candidate, state"
         return self.compare(
-            f"with rows as (insert into result select * from queen.log_consume_v5({site.requests(*requests)}, "
-            f"{offers}, {wait}, '', true) returning acks) select unnest(acks)::text from rows",
+            f"with rows as (insert into result select * from tests.consumed({site.requests(*requests)}, "
+            f"{offers}, {wait}, '', true) returning acks) select unnest(acks)::text from rows order by 1",
             {"limits": "select unnest((pops).limits) from result",
              "verdicts": f"select {verdicts} from result, unnest((pops).verdicts) v",
              "claims": "select to_jsonb(c) - 'base_offset' from result, unnest((pops).claims) c",
@@ -103,7 +105,7 @@ class ShortPaths(Case):
             pops = pops[:1]
         counts = chance.choice(["null", f"array_fill(2, '{{{len(candidates)}}}')"])
         offers = chance.choice(["null", f"row({counts}, null, '{{t,t,t}}')"])
-        self.compare_consume(history.queue, (completions[:1], pops, candidates), offers, wait=chance.random() < 0.3)
+        self.compare_consume(history.queue, (completions, pops, candidates), offers, wait=chance.random() < 0.3)
 
     def compare_new_messages(self, history):
         """Leaves no redelivery in front of new messages, and then pops those of one key."""
@@ -127,7 +129,7 @@ class ShortPaths(Case):
     @with_seeds
     def test_claims_and_completions(self, seeds):
         for seed in seeds:
-            # Most options, and any priority, rule out the short claim, so only some queues have them.
+            # Most options, and any priority, rule out the flat claim, so only some queues have them.
             history = History(site, seed, keys="ab", option_chance=0.15 if seed % 3 == 0 else 0,
                               priority_chance=0.1 if seed % 5 == 0 else 0)
             chance = history.random
@@ -143,8 +145,8 @@ class ShortPaths(Case):
                     if history.is_unordered and (runs := history.leased_runs()):
                         partition, lease, offsets = chance.choice(runs)
                         self.compare_result(history.queue, partition, lease, offsets[0] + chance.choice([0, 0, 1]))
-        self.assertGreater(self.applied["_claim_new_messages"], 4 * len(seeds), self.applied)
-        self.assertGreater(self.applied["_complete_run"], len(seeds), self.applied)
+        self.assertGreater(self.applied["_deliverable_segments"], 4 * len(seeds), self.applied)
+        self.assertGreater(self.applied["_complete_flat_runs"], len(seeds), self.applied)
 
     def test_plain_keyed_and_tracked_jobs_take_them_even_from_several_segments(self):
         for options, tracked in ({}, False), ({"keyed": True, "maxInFlight": 2}, False), ({}, True):
@@ -155,11 +157,29 @@ class ShortPaths(Case):
             lease = unique()
             pop = (TENANT, "__QUEUE_MODE__", lease, 24, 24, 1 << 20, 30, False, "all", "", None, False, 1, 1, 0)
             self.assertEqual(self.compare_consume(queue, ([], [pop], [(queue.name, "Default")]),
-                                                  "row('{24}', null, '{t}')", wait=True), ["_claim_new_messages"])
-            self.assertEqual(self.compare_result(queue, first["partitionId"], lease, 1), ["_complete_run"])
+                                                  "row('{24}', null, '{t}')", wait=True), ["_deliverable_segments"])
+            self.assertEqual(self.compare_result(queue, first["partitionId"], lease, 1), ["_complete_flat_runs"])
             completion = (TENANT, first["partitionId"], "__QUEUE_MODE__", lease, "{[2,2]}", True)
-            self.assertEqual(self.compare_consume(queue, ([completion], [], []), wait=True), ["_complete_run"])
+            self.assertEqual(self.compare_consume(queue, ([completion], [], []), wait=True), ["_complete_flat_runs"])
             self.assertEqual(queue.pending(), 0)
+
+    def test_a_cumulative_pop_does_not_lease_what_retention_has_just_deleted(self):
+        queue = Queue(site.broker, ordering="partition", ttl=3600)
+        site.broker.ack(queue.start(None))  # creates the cursor
+        queue.push(None)
+        requests = site.requests([], [new_pop(1)], [(queue.name, "Default")])
+        # Only this transaction sees the lookup that pauses between the statement's start and the cursor's lock.
+        pop = f"""begin;
+            alter function queen._partition_by_name rename to unpaused;
+            create function queen._partition_by_name(id uuid, name text)
+            returns table (id uuid, last_offset bigint, log_start bigint, newest_at timestamptz, jobs_to bigint)
+            language sql as 'select pg_advisory_xact_lock(1); select * from queen.unpaused($1, $2)';
+            select cardinality(taken) from queen.consume({requests}, null, false, null, '', false, false); rollback"""
+        with ThreadPoolExecutor(1) as pool, site.broker.session("select pg_advisory_lock(1);"):
+            taken = pool.submit(site.broker.sql, pop)
+            eventually(site.broker.is_any_statement_blocked)
+            site.database.execute(f"delete from queen.log_segments where partition_id in {queue.partitions}")
+        self.assertEqual(taken.result(), "0")
 
     def random_queue(self, chance):
         mode = chance.choice([{}, {}, {"ordering": "partition"}, {"ordering": "partition", "ackMode": "individual"}])

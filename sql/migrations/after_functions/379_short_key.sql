@@ -1,0 +1,1 @@
+DROP TYPE IF EXISTS queen.short_key;
