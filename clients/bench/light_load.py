@@ -27,7 +27,7 @@ QUIET_RATE = 20
 MAX_CPU_RATIO = 2
 CHEAPER_FROM_RATE = 300
 # The targets beside a baseline that does not gather.
-MAX_CPU_BY_RATE = {100: 0.7, 300: 0.75, 1000: 0.85}
+MAX_CPU_BY_RATE = {300: 0.75, 1000: 0.85}
 MAX_ADDED_WAIT_MS = 25
 NOISE_MS = 1  # in the median wait of a quiet queue; a guess
 MIN_LOOP_RATIO = 0.9

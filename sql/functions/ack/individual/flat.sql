@@ -42,7 +42,7 @@ BEGIN
                          c.tracks AND c.consumer_group = queen._queue_mode() AS tracks
                   FROM queen.log_consumers c
                   WHERE c.partition_id = p.id AND c.consumer_group BETWEEN v_first.consumer_group AND v_first.consumer_group
-                    AND c.shared = q.shared
+                    AND c.shared = q.shared AND c.top_priority IS NULL
                   ORDER BY c.consumer_group DESC LIMIT 1 FOR UPDATE SKIP LOCKED) c
     WHERE p.id = v_first.partition_id;
     IF NOT FOUND THEN
