@@ -20,7 +20,7 @@ ENCRYPTED = {
     "notice_segments.blob": ["failure notices"],
     "notices.payload": ["failure notices"],
 }
-NEVER_ENCRYPTED = ["log_segments.hashes", "log_txns.hashes"]
+NEVER_ENCRYPTED = ["log_timer_keys.hash", "log_segments.hashes", "log_txns.hashes"]
 FLAGS = ["job_children.encrypted", "job_output.encrypted", "job_steps.encrypted", "jobs.payload_encrypted",
          "jobs.result_encrypted", "log_dlq.encrypted", "log_timers.encrypted", "mailboxes.encrypted",
          "notices.encrypted"]

@@ -89,6 +89,20 @@ TEST_F(Consume, AcksInOrderNeedNoGeneralFunction) {
     }
 }
 
+TEST_F(Consume, AnEmptyCandidateNeedsNoGeneralClaim) {
+    configure("q", R"({"minPopWaitTime":9})");
+    fill(0, 1);
+    register_group();
+    consume({.pops = {{"first"}}});
+    consume({.runs = {{pid(), "first", 0, 0}}});
+    const std::string general =
+        sql.one("select (tests.claims(" + pops_and_candidates({{"second"}}) + "))[1]");
+    begin_without_general_claim();
+    consume({.pops = {{"second"}}});
+    EXPECT_EQ(summary(), "1:empty");
+    EXPECT_EQ(sql.one("select claim from result"), general);
+}
+
 TEST_F(Consume, OnlyOneOfTwoPopsGetsAnOrderedPartition) {
     fill(0, 3);
     register_group();

@@ -10,6 +10,40 @@ LANGUAGE sql IMMUTABLE AS $$
            IS NOT DISTINCT FROM (b.tenant, b.consumer_group, b.conflate, b.skip_window, b.max_deliveries)
 $$;
 
+-- Keeps two usual kinds of pop from the cumulative claim, most of whose cost is the start of its large plan: those whose
+-- only candidate is empty, and those whose queue delivers individually. o_empty is the result of the first kind.
+CREATE OR REPLACE FUNCTION queen._sort_pops(
+    p_pops queen.pop_v2[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers,
+    OUT o_empty queen.pop_result, OUT o_individual integer[], OUT o_others integer[])
+LANGUAGE plpgsql AS $$
+DECLARE
+    v_now timestamptz := queen._clock();
+BEGIN
+    SELECT array_agg(queen._batch_limits(i, true, false, o.conflate IS TRUE, q.delay_s, q.window_s, q.min_wait_ms))
+               FILTER (WHERE e.id IS NOT NULL),
+           array_agg(queen._new_verdict(i, o.first_candidate, p_candidates[o.first_candidate], e.id, 'empty',
+                                        p_shared => false, p_wait_ms => 250, p_last_offset => e.last_offset))
+               FILTER (WHERE e.id IS NOT NULL),
+           array_agg(i) FILTER (WHERE q.individual), array_agg(i) FILTER (WHERE q.individual IS NOT TRUE AND e.id IS NULL)
+    INTO o_empty.limits, o_empty.verdicts, o_individual, o_others
+    FROM unnest(p_active) i CROSS JOIN LATERAL (SELECT (p_pops[i]).*) o
+    LEFT JOIN LATERAL (
+        SELECT q.id, q.ack_mode = 'individual' AS individual, q.delayed_processing AS delay_s,
+               q.window_buffer AS window_s, q.min_pop_wait_time AS min_wait_ms
+        FROM queen.queues q
+        WHERE q.tenant_id = o.tenant AND q.name = (p_candidates[o.first_candidate]).queue
+          AND (SELECT NOT m.conflation FROM queen.consumer_groups_metadata m
+               WHERE m.queue_id = q.id AND m.consumer_group = o.consumer_group LIMIT 1)
+        OFFSET 0) q ON true
+    LEFT JOIN LATERAL (
+        SELECT p.id, p.last_offset
+        FROM queen._partition_by_name(q.id, (p_candidates[o.first_candidate]).partition) p,
+             queen._cursor(p.id, o.consumer_group) c
+        WHERE NOT q.individual AND o.first_candidate = o.last_candidate AND p_offers.want_load[i] IS NOT TRUE
+          AND c.committed >= p.last_offset AND c.delivered_to IS NULL AND c.lease_expires_at IS NULL
+        OFFSET 0) e ON true;
+END $$;
+
 -- Claims messages for the pops at the positions p_active. result.sql describes the result. A pop without a row of
 -- limits was not served and should be sent again: another pop took its partition, or the result was large enough.
 --
@@ -25,20 +59,14 @@ DECLARE
     v_done   record;
 BEGIN
     IF NOT p_unordered THEN
-        -- The cumulative claim would pass these on too, but the start of its large plan is costly.
-        SELECT array_agg(i) FILTER (WHERE q.individual), array_agg(i) FILTER (WHERE q.individual IS NULL)
-        INTO p_active, v_others
-        FROM unnest(p_active) i LEFT JOIN LATERAL (
-            SELECT true AS individual FROM queen.queues q
-            WHERE q.tenant_id = (p_pops[i]).tenant AND q.name = (p_candidates[(p_pops[i]).first_candidate]).queue
-              AND q.ack_mode = 'individual'
-              AND (SELECT NOT m.conflation FROM queen.consumer_groups_metadata m
-                   WHERE m.queue_id = q.id AND m.consumer_group = (p_pops[i]).consumer_group LIMIT 1)
-            OFFSET 0) q ON true;
+        v_done := queen._sort_pops(p_pops, p_candidates, p_active, p_offers);
+        v_result := v_done.o_empty;
+        p_active := v_done.o_individual;
+        v_others := v_done.o_others;
     END IF;
     IF v_others IS NOT NULL THEN
         v_done := queen._claim_batches(p_pops, p_candidates, v_others, p_offers);
-        v_result := v_done.o_result;
+        v_result := queen._merged(v_result, v_done.o_result);
         v_bytes := v_done.o_bytes;
         p_pops := v_done.p_pops;
         p_active := p_active || v_done.o_individual;

@@ -132,11 +132,14 @@ BEGIN
         RETURN;
     END IF;
     o_taken := v_taken;
-    o_key := ROW(k.keyed, k.has_weights, ceil(date_part('epoch', k.due - v_now) * 1000), NULL, k.running_limit, NULL, v_jobs);
+    o_key := ROW(k.keyed, k.has_weights, /* wait_ms */ ceil(date_part('epoch', k.due - v_now) * 1000),
+                 /* running */ NULL, k.running_limit, /* weight */ NULL, v_jobs);
     IF v_want_load AND (k.unfinished > 0 OR k.has_weights) THEN
         SELECT CASE WHEN k.unfinished > 0 THEN queen._running_in(c, v_now) END,
-               (SELECT queen._key_weight(q, v_candidate.partition) FROM queen.queues q WHERE q.id = k.queue_id AND q.has_weights)
+               (SELECT queen._key_weight(q, v_candidate.partition) FROM queen.queues q
+                WHERE q.id = k.queue_id AND q.has_weights)
         INTO o_key.running, o_key.weight FROM queen.log_consumers c WHERE c.ctid = k.tid;
     END IF;
-    PERFORM queen._lease_new_messages(k.tid, v_first.consumer_group, v_taken, v_leases, k.due, v_jobs <> '{}', k.keyed, v_now);
+    PERFORM queen._lease_new_messages(k.tid, v_first.consumer_group, v_taken, v_leases, k.due,
+                                      p_tracks => v_jobs <> '{}', p_keyed => k.keyed, p_now => v_now);
 END $$;

@@ -36,11 +36,12 @@ BEGIN
                               AND k.committed < p.last_offset AND queen._is_idle(k, v_now)
                               AND NOT queen._redelivers_next(k) AND k.retry_offset IS NULL
                             ORDER BY k.consumer_group DESC LIMIT 1 FOR UPDATE SKIP LOCKED) k,
-                   LATERAL (SELECT g.base_offset, g.end_offset, g.created_at, g.blob, g.distinct_since
+                   LATERAL (SELECT g.base_offset, g.end_offset, g.created_at, g.blob, g.distinct_since, g.only_group
                             FROM queen.log_segments g WHERE g.partition_id = p.id AND g.base_offset <= k.first
                             ORDER BY g.base_offset DESC LIMIT 1) g
               WHERE o.messages > 0 AND o.bytes > 0 AND o.conflate IS NOT TRUE AND NOT o.auto_ack
                 AND (o.messages = 1 OR o.partitions = 1 OR o.first_candidate = o.last_candidate)
+                AND g.only_group IS NULL
                 -- The segment alone holds the batch, as _batch would cut it.
                 AND g.end_offset >= least(k.first + o.messages - 1, p.last_offset) AND octet_length(g.blob) <= 66000
                 AND (o.messages = 1 OR g.end_offset = k.first
@@ -86,7 +87,7 @@ BEGIN
                               AND k.consumer_group BETWEEN c.consumer_group AND c.consumer_group
                               AND queen._is_leased_by(k, c.lease, v_now) AND NOT k.lease_conflated
                               AND lower(c.offsets) = k.committed + 1 AND upper(c.offsets) - 1 <= k.batch_end
-                              AND k.retry_offset IS NULL AND k.expired_to IS NULL
+                              AND k.retry_offset IS NULL AND k.batch_retry_count = 0 AND k.expired_to IS NULL
                             ORDER BY k.consumer_group DESC LIMIT 1 FOR UPDATE SKIP LOCKED) k
               WHERE NOT c.individual AND c.offsets @> range_merge(c.offsets) OFFSET 0) b
         WHERE k.ctid = b.tid

@@ -84,7 +84,8 @@ BEGIN
         WHERE k.ctid = p_cursor;
     ELSE
         UPDATE queen.log_consumers k SET
-            committed = lower((queen._first_run(k.partition_id, k.consumer_group, k.top_priority, k.committed)).offsets) - 1,
+            committed = lower((queen._first_run(k.partition_id, k.consumer_group, k.top_priority,
+                                                k.committed)).offsets) - 1,
             unfinished = k.unfinished - p_count, total_consumed = k.total_consumed + p_count, full_until = NULL
         WHERE k.ctid = p_cursor;
     END IF;

@@ -187,7 +187,7 @@ TEST_F(PopParameters, TimeoutsAreCappedAndNonPositiveOnesAnswerAtOnce) {
 
 TEST_F(PopParameters, ATimeoutOfZeroIsNoWaitAtAll) {
     // Only a pop that does not wait tells its client that the claim failed.
-    const FailingFunctions failing(api, "^log_(claim|consume)_", "57014");
+    const FailingFunctions failing(api, "^(log_claim_|consume$)", "57014");
     const auto reply = api.ask("GET", "/api/v1/pop/queue/q?wait=true&timeout=0");
     EXPECT_EQ(reply.status, 503);
     EXPECT_EQ(at(reply.body, "error"), "pop failed");

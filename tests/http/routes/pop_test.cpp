@@ -143,7 +143,7 @@ TEST(PopRoute, AFailedPopIs5xxWithTheContractsText) {
     Api api;
     api.push("q");
     for (const auto& [state, status] : {std::pair{"57014", 503}, {"53200", 503}, {"XX000", 500}}) {
-        const FailingFunctions failing(api, "^log_(claim|consume)_", state, "the reason");
+        const FailingFunctions failing(api, "^(log_claim_|consume$)", state, "the reason");
         const auto reply = api.ask("GET", "/api/v1/pop/queue/q/partition/p");
         EXPECT_EQ(reply.status, status) << state;
         EXPECT_EQ(at(reply.body, "error"), "pop failed");
@@ -155,7 +155,7 @@ TEST(PopRoute, AFailedPopIs5xxWithTheContractsText) {
 TEST(PopRoute, AWaitingPopOutlastsAFailureAndEnds204) {
     Api api;
     api.push("q");
-    const FailingFunctions failing(api, "^log_(claim|consume)_", "53200");
+    const FailingFunctions failing(api, "^(log_claim_|consume$)", "53200");
     EXPECT_EQ(api.ask("GET", "/api/v1/pop/queue/q?wait=true&timeout=50").status, 204);
 }
 

@@ -10,7 +10,8 @@ RETURNS TABLE (tid tid)
 LANGUAGE sql STABLE AS $$
     SELECT r.ctid
     FROM (SELECT r.ctid, r.offsets, r.lease, r.visible_at FROM queen.log_runs r
-          WHERE r.partition_id = p_pid AND r.consumer_group = p_group AND r.priority = 0 AND r.last_offset >= lower(p_offsets)
+          WHERE r.partition_id = p_pid AND r.consumer_group = p_group AND r.priority = 0
+            AND r.last_offset >= lower(p_offsets)
           ORDER BY r.last_offset LIMIT 1) r
     WHERE r.lease = p_lease AND p_offsets <@ r.offsets
       AND CASE WHEN queen._size(r.offsets) = p_unfinished THEN p_shared OR queen._is_live(r.visible_at, p_now)
@@ -36,7 +37,8 @@ BEGIN
     FROM queen.log_partition_keys p,
          LATERAL (SELECT q.name AS queue, q.ordering = 'none' AS shared, q.max_running > 0 AS frees, q.encryption_enabled
                   FROM queen.queues q
-                  WHERE q.id = p.queue_id AND (q.tenant_id = v_first.tenant) IS TRUE AND NOT queen._counts_endings(q.max_running)
+                  WHERE q.id = p.queue_id AND (q.tenant_id = v_first.tenant) IS TRUE
+                    AND NOT queen._counts_endings(q.max_running)
                   OFFSET 0) q,
          LATERAL (SELECT c.ctid AS tid, c.unfinished, c.full_until IS NOT NULL AS was_full,
                          c.tracks AND c.consumer_group = queen._queue_mode() AS tracks
@@ -54,7 +56,8 @@ BEGIN
               queen._only_run(c.partition_id, c.consumer_group, c.lease, c.offsets, k.shared, k.unfinished, p_now) o
         WHERE r.ctid = o.tid AND r.offsets = c.offsets
         RETURNING CASE WHEN k.tracks THEN r END AS run, queen._completion_result(
-            c.ordinality::integer, k.queue, k.partition, queen._size(c.offsets), true, k.shared, k.was_full, k.frees) AS result)
+            c.ordinality::integer, k.queue, k.partition, queen._size(c.offsets), p_ends_lease => true,
+            p_shared => k.shared, p_was_full => k.was_full, p_frees => k.frees) AS result)
     SELECT ARRAY(SELECT e.result FROM ended e), ARRAY(SELECT e.run FROM ended e) INTO v_results, v_runs;
     IF cardinality(v_results) < cardinality(p_completions) THEN
         WITH cut AS (
@@ -63,8 +66,10 @@ BEGIN
                  queen._only_run(c.partition_id, c.consumer_group, c.lease, c.offsets, k.shared, k.unfinished, p_now) o
             WHERE r.ctid = o.tid
             RETURNING CASE WHEN k.tracks THEN r END AS run, queen._completion_result(
-                c.ordinality::integer, k.queue, k.partition, queen._size(c.offsets), false, k.shared, k.was_full, k.frees) AS result)
-        SELECT v_results || ARRAY(SELECT e.result FROM cut e), v_runs || ARRAY(SELECT e.run FROM cut e) INTO v_results, v_runs;
+                c.ordinality::integer, k.queue, k.partition, queen._size(c.offsets), p_ends_lease => false,
+                p_shared => k.shared, p_was_full => k.was_full, p_frees => k.frees) AS result)
+        SELECT v_results || ARRAY(SELECT e.result FROM cut e), v_runs || ARRAY(SELECT e.run FROM cut e)
+        INTO v_results, v_runs;
     END IF;
     FOR i IN 1..cardinality(v_results) LOOP
         v_count := v_count + (v_results[i]).completed;
@@ -86,7 +91,8 @@ BEGIN
     IF a.status = 'completed' AND a.result IS NOT NULL AND a.hash IS NULL AND a.redriven IS NOT TRUE
        AND a."offset" BETWEEN 0 AND 9223372036854775806 THEN
         o_result := (queen._complete_flat_runs(
-            ARRAY[ROW(a.tenant, a.partition_id, a.consumer_group, a.lease, queen._span(a."offset", a."offset"), true)::queen.completion],
+            ARRAY[ROW(a.tenant, a.partition_id, a.consumer_group, a.lease, queen._span(a."offset", a."offset"),
+                      true)::queen.completion],
             queen._clock(), a.result, a.encrypted))[1];
     END IF;
     IF o_result.n IS NOT NULL THEN

@@ -219,7 +219,7 @@ TEST_F(HoldTrials, AFallingLoadIsNotTakenForTheirEffect) {
 }
 
 TEST_F(HoldTrials, SlowArrivalsAreNeverHeld) {
-    EXPECT_EQ(run(100, 100, 60s, true), 0);
+    EXPECT_EQ(run(150, 150, 60s), 0);
 }
 
 TEST_F(HoldTrials, ArrivalsThatWaitForTheConsumersAreHeldOnlyOnTrial) {
