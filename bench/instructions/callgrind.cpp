@@ -76,6 +76,9 @@ std::string Callgrind::wrap_postgres() const {
     const auto bin = root / std::to_string(server.major) / "bin";
     wrap(server.bin + "/postgres", "ProcessLogMemoryContextInterrupt", bin / "postgres");
     fs::create_symlink(server.bin + "/initdb", bin / "initdb");
+    for (const fs::path& folder : {root, bin.parent_path(), bin}) { // whatever the umask is
+        fs::permissions(folder, fs::perms::others_exec, fs::perm_options::add);
+    }
     return root;
 }
 
