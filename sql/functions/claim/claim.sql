@@ -16,8 +16,6 @@ CREATE OR REPLACE FUNCTION queen._sort_pops(
     p_pops queen.pop_v2[], p_candidates queen.candidate[], p_active integer[], p_offers queen.offers,
     OUT o_empty queen.pop_result, OUT o_individual integer[], OUT o_others integer[])
 LANGUAGE plpgsql AS $$
-DECLARE
-    v_now timestamptz := queen._clock();
 BEGIN
     SELECT array_agg(queen._batch_limits(i, true, false, o.conflate IS TRUE, q.delay_s, q.window_s, q.min_wait_ms))
                FILTER (WHERE e.id IS NOT NULL),
